@@ -44,7 +44,10 @@ SETTINGS = {
     },
     "settingsOverrides": {
         "@jupyterlab/docmanager-extension:plugin": {"autosaveInterval": 5},
-        "@jupyterlab/notebook-extension:tracker": {"enableKernelInitNotification": True},
+        "@jupyterlab/notebook-extension:tracker": {
+            "enableKernelInitNotification": True,
+            "codeCellConfig": {"lineNumbers": True},
+        },
     },
 }
 NOTEBOOK_STYLE = Path(__file__).parents[1] / "cli" / "jupyterlab" / "custom.css"

@@ -7,7 +7,8 @@ from contextlib import suppress
 from typing import Any
 
 from labkit.catalog import CourseError, Lab, cells, current_course
-from labkit.course.notebook.saved_answers import is_finished, saved_answer
+from labkit.course.notebook.saved_answers import saved_answer
+from labkit.course.notebook.scores import is_finished
 from labkit.course.program.definitions import Cell, statements
 from labkit.course.program.given import given_messages, given_source
 from labkit.course.program.kernel import is_notebook

@@ -1,12 +1,23 @@
-"""`finished_system`: the picture on which a lab opens."""
+"""A lab's moving pictures, such as `finished_system`, on which the lab opens."""
 
 import json
 
 from labkit.catalog import CourseError, current_course
 from labkit.course.files.openings import OPENING_FILE
 from labkit.course.program import skipped_cells
-from labkit.display import Card
+from labkit.display import Card, markup
+from labkit.view.assets import script_element
 from labkit.view.kernel import shell
+
+_PLAYING_HTML = """
+<div class="labkit-moving" style="position:relative;width:fit-content">
+  {{ image|safe }}
+  <button type="button" hidden style="position:absolute;top:10px;right:10px;border:0;
+    background:none;cursor:pointer;font:13px system-ui,sans-serif;
+    color:var(--jp-content-link-color,LinkText)">↻ Play again</button>
+  {{ script|safe }}
+</div>
+"""
 
 
 def finished_system(name: str) -> Card:
@@ -27,4 +38,9 @@ def finished_system(name: str) -> Card:
             f"The picture in {file} is missing or damaged. The lab does not need it, so go on "
             "with the next cell. (The lab's author draws it with `labkit release`.)"
         ) from None
-    return Card(picture["text/html"], picture["text/plain"])
+    return Card(playing_html(picture["text/html"]), picture["text/plain"])
+
+
+def playing_html(image: str) -> str:
+    """Return the HTML of a moving picture with the script that starts it, for a new output."""
+    return str(markup(_PLAYING_HTML, image=image, script=script_element("moving_picture.js")))

@@ -21,7 +21,7 @@ from labkit.catalog.schedule import (
 )
 from labkit.course.files.manifest import original_files
 from labkit.course.files.openings import Opening, stored_opening
-from labkit.course.notebook import plans, progress
+from labkit.course.notebook import plans, progress, scores
 from labkit.course.notebook.notices import Notices, recent_notices
 from labkit.course.notebook.progress import (
     Answer,
@@ -31,6 +31,7 @@ from labkit.course.notebook.progress import (
     ReachedGoal,
     Record,
 )
+from labkit.course.notebook.track import Position
 from labkit.display import Card, markup
 from labkit.engine.trace.descriptions import count_of
 from labkit.explore.counterexamples.counterexample_view import with_code
@@ -39,7 +40,7 @@ from labkit.view.kernel import main_loop
 NOTE_ON_UNITS = (
     "A unit is complete when you have passed its tasks or, if it has none, made its predictions."
 )
-NOTE_ON_LABS = "A lab shows the points from the latest check of each part."
+NOTE_ON_LABS = "A lab shows the points that are confirmed for the code that you checked last."
 NOTE_ON_GRADED_UNITS = (
     "In a graded unit, predictions and challenges count too: its section “Hand in” shows your "
     "points, and writes the file to hand in."
@@ -69,6 +70,7 @@ class EntryProgress:
         updated: The Unix time of the latest work on it, or 0 if there has been none.
         won_goals: The goals that the learner has won in its challenges, the earliest first.
         opening: The pictures of a unit's opening, if it has one.
+        setback: Sentences that say which parts of a lab earned more with earlier code.
     """
 
     entry: Unit | Lab
@@ -77,6 +79,7 @@ class EntryProgress:
     updated: float = 0
     won_goals: Sequence[str] = ()
     opening: Opening | None = None
+    setback: str = ""
 
     @property
     def is_lab(self) -> bool:
@@ -237,7 +240,7 @@ def course_map(
     for status in [*statuses, *electives]:
         label = f"{status.label} (elective)" if status in electives else status.label
         rows.append(f"{label}  {status.summary}" if status.updated else label)
-        rows += [f"  {line}" for line in (status.grading, status.deadline) if line]
+        rows += [f"  {line}" for line in (status.grading, status.deadline, status.setback) if line]
         rows += [f"  ★ {goal}" for goal in status.won_goals]
     return Card(str(html), "\n".join([headline, totals, *rows, notes]))
 
@@ -288,7 +291,7 @@ def link_after(lab: Lab) -> tuple[str, str] | None:
 def reset_progress(what: int | str) -> None:
     """Delete the won goals, answers, passed tasks and points of a unit, a lab or the course.
 
-    Notebooks are not changed.
+    Notebooks are not changed, and neither is the code in `my-code/`.
 
     Args:
         what: The number of a unit, the name of a lab, or "all".
@@ -297,7 +300,7 @@ def reset_progress(what: int | str) -> None:
         CourseError: There is no such unit or lab.
     """
     course = current_course()
-    kinds = (PartScore, PassedStep, Answer, ReachedGoal, BrokenFix)
+    kinds = (PartScore, Position, PassedStep, Answer, ReachedGoal, BrokenFix)
     records = _load_records(*kinds)
     if what != "all":
         entry = course.lab(what) if isinstance(what, str) else _find_unit(course, what)
@@ -364,6 +367,7 @@ def _status(entry: Unit | Lab, notebook: bytes, all_records: Sequence[Record]) -
         updated=records[-1].time if records else 0,
         won_goals=[record.key for record in records if isinstance(record, ReachedGoal)],
         opening=stored_opening(notebook),
+        setback=scores.setback(entry) if isinstance(entry, Lab) and records else "",
     )
 
 
@@ -405,7 +409,7 @@ def _records_of(entry: Unit | Lab, notebook: bytes, records: Sequence[Record]) -
         Answer: _first_arguments(notebook, "run_prediction"),
     }
     if isinstance(entry, Lab):
-        names[PartScore] = {entry.name}
+        names[PartScore] = names[Position] = {entry.name}
     return [record for record in records if record.name in names.get(type(record), ())]
 
 

@@ -17,7 +17,6 @@ from typing import TypeVar
 
 import msgspec
 
-from labkit.authoring.result import ExerciseResult
 from labkit.catalog import find_course
 from labkit.catalog.course import SOLUTIONS
 from labkit.course.files import sealed
@@ -41,9 +40,17 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PartScore(Record, frozen=True):
-    """The result of the latest check of a part. `name` is the lab's name, and `key` the part's."""
+    """What a program has earned in a part. `name` is the lab's name, and `key` the part's.
 
-    share: float  # the fraction of the part's points that was earned, from 0 to 1
+    Attributes:
+        share: The fraction of the part's points, from 0 to 1.
+        code: The program's digest. A score from labkit 0.13 has none.
+        version: The versions of labkit and of the lab that judged it.
+    """
+
+    share: float
+    code: str = ""
+    version: str = ""
 
 
 class PassedStep(Record, frozen=True):
@@ -92,21 +99,6 @@ R = TypeVar("R", bound=Record)
 _unsaved: dict[tuple[Path | None, str], Record | None] = {}
 # The unwritable folders that the learner has already been warned about.
 _warned_folders: set[Path] = set()
-
-
-def record_lab(result: ExerciseResult, notebook: Container[str]) -> None:
-    """Record the score of each part that was judged in the notebook with these globals."""
-    for part in result.parts:
-        if part.is_open or part.status == "undecided":  # Its earlier score stands.
-            continue
-        share = part.points / part.max if part.max else float(part.passed)
-        save_if_in_notebook(PartScore(share, name=result.exercise, key=part.name), notebook)
-
-
-def recorded_share(lab: str, part: str) -> float | None:
-    """Return the fraction of its points that a part earned when it was last judged, if ever."""
-    score = load(PartScore, lab, part)
-    return None if score is None else score.share
 
 
 def record_step(name: str, passed: bool, notebook: Container[str]) -> None:

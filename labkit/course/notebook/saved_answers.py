@@ -7,12 +7,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from labkit.authoring.labs import load
 from labkit.catalog import CourseError, Lab
 from labkit.course.files import sealed
 from labkit.course.files.work import short_path
 from labkit.course.notebook.open_file import notebooks_of
-from labkit.course.notebook.progress import recorded_share
 from labkit.course.program.assembly import Program, read_notebook, saved_program
 from labkit.course.program.definitions import Import, statements
 from labkit.course.program.starter import Starter, count_gaps
@@ -46,12 +44,6 @@ def saved_answer(lab: Lab, names: Sequence[str]) -> SavedAnswer:
     if len(with_work) > 1:
         return replace(with_work[0], origin=f"{with_work[0].origin} (the copy that you saved last)")
     return with_work[0] if with_work else answers[0]
-
-
-def is_finished(lab: Lab) -> bool:
-    """Return whether every part of a lab earned all its points when it was last checked."""
-    shares = [recorded_share(lab.name, part.name) for part in load(lab.name).parts]
-    return sealed.solved() or all(share == 1 for share in shares)
 
 
 def _answer_in(file: Path, lab: Lab, names: Sequence[str]) -> SavedAnswer:

@@ -11,8 +11,9 @@ from labkit.authoring.labs import load
 from labkit.authoring.parts import Part
 from labkit.catalog import CourseError, current_course
 from labkit.course.files import sealed
-from labkit.course.notebook import progress, remembered
+from labkit.course.notebook import remembered
 from labkit.course.notebook.open_file import file_to_compare
+from labkit.course.notebook.scores import recorded_shares
 from labkit.course.notebook.why_search import ProgramFails, RemovalSearch
 from labkit.course.notebook.why_view import WhyPanel, listing_card, message_card
 from labkit.course.program import skipped_cells
@@ -102,8 +103,9 @@ def why(name: str, *, effort: float = 1) -> Card | None:
 
 def _unchecked_warning(exercise: Exercise) -> str:
     """Return a warning unless `check` has passed the lab, of whose runs `why` makes only a few."""
+    shares = recorded_shares(exercise.name)
     for part in exercise.parts:
-        if isinstance(part, Part) and not progress.recorded_share(exercise.name, part.name):
+        if isinstance(part, Part) and not shares.get(part.name):
             return (
                 f'Your program has not passed a whole `check("{exercise.name}")` yet. Run one, '
                 "because a removal may only expose a bug in another line."
@@ -124,7 +126,7 @@ def _summary(search: RemovalSearch, effort: float) -> Iterator[str]:
     if outcomes := [f"{count} {outcome}" for outcome, count in counts.items() if count]:
         yield f"Of {len(search.removals)} removals, {'; '.join(outcomes)}."
     yield "Choose a statement with nothing beside it, and think of a run that fails without it."
-    # With `seeds`, a check neither records a score nor saves the program for later labs.
+    # With `seeds`, a check records no score.
     yield f'To test your idea, put `pass` in its place and run `check("{lab}", seeds=20)`.'
     yield "Then put it back, even after a pass: some failures take thousands of runs to find."
     yield f'`why("{lab}", effort={_NEXT_EFFORT_FACTOR * effort:g})` searches for longer.'

@@ -76,8 +76,11 @@ def how_to_check(exercise: Exercise) -> str:
     first_part = next(
         (part for part in exercise.parts if isinstance(part, Part)), exercise.parts[0]
     )
+    where_it_stops = "the first violation of safety or liveness"
+    if exercise.stages:
+        where_it_stops = "the first unfinished stage"
     return (
-        "`check` stops at the first violation of safety or liveness, and reports it with a replay "
+        f"`check` stops at {where_it_stops}, and reports the failure with a replay "
         "of the run. A check that passes takes longest, because it makes every run: allow a few "
         f'minutes on a slow computer. `check("{exercise.name}", part="{first_part.name}")` checks '
         "a single part, and adding `seed=13` makes a single run of it.\n\n"

@@ -49,17 +49,17 @@ def frame(data: dict[str, Any], scene: Scene) -> Picture:
     return svg.card(drawing, FRAME_WIDTH, f"{footage.title}: {scene.sentence()}")
 
 
-def opening(footage: Footage) -> Picture:
+def opening(footage: Footage, width: int) -> Picture:
     """Draw a run in motion, below its title and above its captions."""
     clock = pace(footage)
-    title = svg.paragraph(footage.title, MARGIN, OPENING_WIDTH - 2 * MARGIN, TITLE_SIZE, bold=True)
+    title = svg.paragraph(footage.title, MARGIN, width - 2 * MARGIN, TITLE_SIZE, bold=True)
     for detail in DETAIL_LEVELS:
         shot = Shot(footage.start, footage.end, clock, detail)
-        stage = subject(footage, shot, (OPENING_WIDTH, OPENING_STAGE_HEIGHT))
+        stage = subject(footage, shot, (width, OPENING_STAGE_HEIGHT))
         captions = _readable_captions(footage, shot)
-        drawing = svg.stack([title, stage, _subtitles(captions)], gap=4)
+        drawing = svg.stack([title, stage, _subtitles(captions, width)], gap=4)
         alt = " ".join([footage.title, *(beat.sentence for _, beat, _ in captions)])
-        picture = svg.card(drawing, OPENING_WIDTH, alt, KEYFRAMES)
+        picture = svg.card(drawing, width, alt, KEYFRAMES)
         if len(picture.svg.encode()) <= MAX_OPENING_BYTES:
             break
     return picture
@@ -77,11 +77,11 @@ def _readable_captions(footage: Footage, shot: Shot) -> list[tuple[float, Beat, 
     return captions[::-1]
 
 
-def _subtitles(captions: list[tuple[float, Beat, float]]) -> Drawing:
+def _subtitles(captions: list[tuple[float, Beat, float]], width: int) -> Drawing:
     shapes = ""
     height = 0.0
     for since, beat, until in captions:
-        words = svg.paragraph(beat.sentence, MARGIN, OPENING_WIDTH - 2 * MARGIN, CAPTION_SIZE)
+        words = svg.paragraph(beat.sentence, MARGIN, width - 2 * MARGIN, CAPTION_SIZE)
         shapes += visible(words.shapes, since, until)
         height = max(height, words.height)
     return Drawing(svg.tag("g", shapes, fill="muted"), height)

@@ -1,0 +1,283 @@
+"""Judges a program in the notebook's process, and shows the progress meanwhile."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from labkit.authoring.exercise import Exercise, builder
+from labkit.authoring.labs import load, place_in_lab
+from labkit.authoring.parts import Build, Part, PassedRuns, waiving
+from labkit.authoring.python_mistakes import find_mistake
+from labkit.authoring.result import ExerciseResult, PartResult
+from labkit.authoring.result_view import so_far_html
+from labkit.authoring.shared_state import SharedState, sample_runs, shared_state_notes
+from labkit.authoring.survived import Survived
+from labkit.catalog import CourseError
+from labkit.check import Violation
+from labkit.course.program.answer import (
+    ClassFinder,
+    Find,
+)
+from labkit.course.program.assembly import Program
+from labkit.debugger.cell_files import known_to_debugger
+from labkit.display import Card, markup
+from labkit.engine.stdlib import debuggers
+from labkit.engine.stdlib.interception import limitations
+from labkit.engine.stdlib.quiet import Muted, aloud
+from labkit.errors import LabkitError
+from labkit.explore.counterexamples import last_failure
+from labkit.explore.counterexamples.counterexample_view import sentence
+from labkit.explore.counterexamples.muted_output import is_worth_repeating, output_note, run_aloud
+from labkit.explore.runs.experiment import Plan, Run
+from labkit.explore.runs.repeatability import repeatability_warning
+from labkit.explore.searches.batches import Task
+from labkit.explore.searches.workers import Workers
+from labkit.view.kernel import shell
+
+# The shortest time between two updates of the progress bar, in seconds. Each update is a message
+# to the browser, and a run may take only milliseconds.
+PROGRESS_INTERVAL = 0.25
+
+_PROGRESS_HTML = """
+<p>
+  <em>Checking part {{ number }} of {{ count }}: {{ title }}</em><br>
+  <progress max="{{ total }}" value="{{ done }}" aria-label="Runs"></progress> {{ runs }} runs
+</p>
+"""
+_VIOLATION_HTML = """
+<p>
+  <strong>Violated: {{ violation.property }}</strong><br>
+  {{ violation.message }}.<br>
+  The run is being shrunk and traced. Its replay will appear when the check ends.
+</p>
+"""
+
+
+class Judging:
+    """Judges one program by a lab's checks, all at once or stage by stage.
+
+    Args:
+        exercise: The checks.
+        find: Returns the program's classes.
+        program: The program's source.
+        passed_runs: The runs that the same code has passed. They are not made again.
+    """
+
+    def __init__(
+        self,
+        exercise: Exercise,
+        find: ClassFinder,
+        program: Program,
+        passed_runs: PassedRuns | None = None,
+    ):
+        self.program = program
+        self._exercise = exercise
+        self._find = find
+        self._build = builder(find, exercise.nodes[0])
+        self._passed_runs = passed_runs
+        self._workers = Workers(count=None)
+        self._shared_state = SharedState(find.live_globals)
+
+    def evaluate(
+        self, exercise: Exercise, *, is_interactive: bool = True, **options: Any
+    ) -> ExerciseResult:
+        """Judge the program by some of the checks. The options are those of `Exercise.evaluate`."""
+        with self._running_checks():
+            result = exercise.evaluate(
+                self._build,
+                is_interactive=is_interactive,
+                texts=self.program.own,
+                workers=self._workers,
+                passed_runs=self._passed_runs,
+                task_in_worker=partial(_task_of_part, exercise.name, self._find),
+                **options,
+            )
+        if is_interactive:
+            for part in result.parts:
+                if part.counterexample is result.counterexample:
+                    last_failure.remember(part.counterexample, result.exercise, part.found_in)
+        return (
+            result if result.is_provisional else replace(result, output_note=_output_note(result))
+        )
+
+    def with_notes(self, result: ExerciseResult, seeds: Sequence[int] | None) -> ExerciseResult:
+        """Add the notes on the program, such as a warning that its runs cannot be repeated."""
+        state_notes: list[str] = []
+        warning = None
+        runs = [] if result.is_provisional else sample_runs(self._exercise, result.parts, seeds)
+        # The verdict is complete without these warnings.
+        with self._running_checks(), suppress(KeyboardInterrupt):
+            if _shows_replay(result):  # The learner is waiting, so watch only that run.
+                for name, seed in sample_runs(self._exercise, result.failed_parts[:1], seeds):
+                    self._watch(name, seed)
+            else:
+                warning = repeatability_warning(partial(self._watch, *run) for run in runs)
+            if runs:
+                variables = self._shared_state.look() | self._shared_state.drawn(self.program.cells)
+                state_notes = shared_state_notes(variables, self.program.own)
+        if self._passed_runs and (state_notes or warning):  # The same seed may give another run.
+            self._passed_runs.clear()
+
+        notes = [*state_notes, *self.program.notes, *result.notes]
+        notes += [*limitations(), *self._workers.notes]
+        if warning is not None:
+            notes.append(warning.removesuffix("."))
+        return replace(result, notes=tuple(notes), has_shared_state=bool(state_notes))
+
+    def result(self, seeds: Sequence[int] | None = None, **options: Any) -> ExerciseResult:
+        """Judge the program by all checks, below a progress bar. The options are for `evaluate`."""
+        progress = _ProgressDisplay([part.name for part in self._exercise.parts])
+        try:
+            result = self.evaluate(
+                self._exercise,
+                seeds=seeds,
+                progress=progress.update,
+                alert=progress.alert,
+                finished=progress.finish,
+                **options,
+            )
+            result = self.with_notes(result, seeds)
+        finally:
+            progress.clear()
+
+        is_single_run = seeds is not None and len(seeds) == 1
+        if seeds and is_single_run and not result.is_provisional and not _shows_replay(result):
+            _repeat_aloud(self._exercise, self._build, result, seeds[0])
+            return replace(result, output_note="")
+        return result
+
+    def _watch(self, part_name: str, seed: int) -> Run:
+        return self._shared_state.run(self._exercise.part(part_name), self._build, seed)
+
+    @contextmanager
+    def _running_checks(self) -> Iterator[None]:
+        try:
+            with debuggers.suspended():  # A debugger would also slow down the work between runs.
+                yield
+        except Exception as error:
+            raise CourseError(sentence(_explain_error_in_checks(error, self.program))) from error
+
+
+def with_survived(result: ExerciseResult, exercise: Exercise) -> ExerciseResult:
+    """Add what the program has survived, if it has passed a whole lab with simulated runs."""
+    if not result.passed or not exercise.has_simulated_runs:
+        return result
+    return replace(result, survived=sum((part.survived for part in result.parts), Survived()))
+
+
+def _task_of_part(lab: str, find: Find, part_name: str, waived: Sequence[str]) -> Task:
+    """Load a part's runs in a worker process."""
+    exercise = load(lab)
+    part: Part = waiving(exercise.part(part_name), waived)
+    return part.task(builder(find, exercise.nodes[0]))
+
+
+def _shows_replay(result: ExerciseResult) -> bool:
+    """Return whether a result shows a run with the output of each step."""
+    return result.counterexample is not None and result.counterexample.recording is not None
+
+
+def _repeat_aloud(exercise: Exercise, build: Build, result: ExerciseResult, seed: int) -> None:
+    """Make each part's run with this seed again, with its output and its breakpoints."""
+    for part_result in result.parts:
+        part = exercise.part(part_result.found_in)
+        if part_result.status or not is_worth_repeating(part_result.muted):
+            continue
+        if len(exercise.parts) > 1:
+            print(f"--- Part {part.name}, seed {seed}")
+        with known_to_debugger():
+            if isinstance(part, Part):
+                run_aloud(part.experiment(build), Plan(seed))
+            else:
+                with aloud():
+                    part.search(build, [seed])
+
+
+def _output_note(result: ExerciseResult) -> str:
+    muted = Muted()
+    for part in result.parts:
+        muted.add(part.muted)
+    first_part = next((part for part in result.parts if part.muted), result.parts[0])
+    one_run = f'check("{result.exercise}", part="{first_part.found_in}", seed={muted.seed})'
+    return output_note(muted, result.counterexample, one_run)
+
+
+def _explain_error_in_checks(error: Exception, program: Program) -> str:
+    if isinstance(error, LabkitError):
+        return str(error)
+    if mistake := find_mistake(program.own, failure=""):
+        return mistake
+    return (
+        f"The checks raised an exception at {place_in_lab(error)} ({type(error).__name__}: "
+        f"{error}). Either your program did something that they do not expect, or the lab has "
+        "a bug: tell your instructor"
+    )
+
+
+class Output:
+    """An output of the running cell, which can be replaced. Outside a kernel, it shows nothing."""
+
+    def __init__(self) -> None:
+        self._handle: Any = None
+
+    def show(self, card: Card) -> None:
+        """Add the output to the cell, or replace its content."""
+        if self._handle is not None:
+            self._handle.update(card)
+        elif is_in_kernel():
+            from IPython.display import display
+
+            self._handle = display(card, display_id=True)  # type: ignore[no-untyped-call]
+
+
+def is_in_kernel() -> bool:
+    """Return whether a cell can replace its outputs while it runs."""
+    return hasattr(shell(), "kernel")
+
+
+class _ProgressDisplay:
+    """Shows the finished parts, the one being judged, and the first violation once there is one."""
+
+    def __init__(self, part_names: list[str]):
+        self._part_names = part_names
+        self._last_update = 0.0
+        self._finished_parts: dict[str, PartResult] = {}
+        self._progress_html = ""
+        self._violation_html = ""
+        self._output = Output()
+
+    def update(self, part: Part, done: int, total: int) -> None:
+        is_new_part = done == 0
+        if not is_new_part and time.monotonic() < self._last_update + PROGRESS_INTERVAL:
+            return
+        self._last_update = time.monotonic()
+        html = markup(
+            _PROGRESS_HTML,
+            number=self._part_names.index(part.name) + 1,
+            count=len(self._part_names),
+            title=part.title,
+            done=done,
+            total=total,
+            runs=f"{done:,} of {total:,}",
+        )
+        self._progress_html = so_far_html([*self._finished_parts.values()]) + str(html)
+        self._show()
+
+    def finish(self, result: PartResult) -> None:
+        self._finished_parts[result.name] = result
+
+    def alert(self, violation: Violation) -> None:
+        if not self._violation_html:
+            self._violation_html = str(markup(_VIOLATION_HTML, violation=violation))
+            self._show()
+
+    def clear(self) -> None:
+        self._output.show(Card(html="", text=""))
+
+    def _show(self) -> None:
+        self._output.show(Card(html=self._violation_html + self._progress_html, text=""))

@@ -1,0 +1,137 @@
+"""Records the points of a lab, and keeps the code that has earned the most.
+
+The recorded points belong to one program, so recording another deletes them. The exception is a
+lab without simulated runs. Its parts are independent puzzles, and each keeps its latest result.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Mapping
+from contextlib import suppress
+
+from labkit.authoring.exercise import Exercise
+from labkit.authoring.labs import load
+from labkit.authoring.result import ExerciseResult
+from labkit.catalog import Lab
+from labkit.catalog.course import MY_CODE
+from labkit.course.files import sealed
+from labkit.course.files.versions import mark_version
+from labkit.course.files.work import write_atomically
+from labkit.course.notebook import progress
+from labkit.course.notebook.progress import PartScore
+from labkit.course.program.assembly import Program
+from labkit.course.program.definitions import Cell
+from labkit.course.program.kernel import is_notebook
+from labkit.course.program.modules import as_module
+from labkit.engine.trace.descriptions import join_names
+
+# A note on lost points names this many parts. An exception in the code often costs all of them.
+MAX_NAMED_PARTS = 3
+
+_BEST_HEADER = """\
+# Of all your code for the lab {lab}, this has had the most points confirmed: {points:g} of {max:g}.
+# To get it back, copy each definition over the one in your notebook, and run that cell.
+# labkit never runs this file, and overwrites it when other code earns more.
+"""
+
+
+class BestCode(progress.Record, frozen=True):
+    """Describes the code that is kept for the lab called `name`.
+
+    Attributes:
+        code: The program's digest.
+        shares: The fraction of its points that the program has earned in each judged part.
+    """
+
+    code: str
+    shares: dict[str, float]
+
+
+def record(lab: Lab, result: ExerciseResult, program: Program, notebook: Container[str]) -> None:
+    """Record the parts that were judged in the notebook with these globals."""
+    if not is_notebook(notebook):
+        return  # An audit or a test is not a learner's progress.
+    exercise = load(lab.name)
+    code = program.digest
+    version = mark_version(lab.name)
+    for score in _scores(lab.name):
+        if exercise.has_simulated_runs and (score.code, score.version) != (code, version):
+            progress.delete(PartScore, lab.name, score.key)
+
+    for part in result.parts:
+        if not part.is_open and part.status != "undecided":
+            share = part.points / part.max if part.max else float(part.passed)
+            score = PartScore(share, code, version, name=lab.name, key=part.name)
+            progress.save_if_in_notebook(score, notebook)
+    if progress.is_kept():
+        _keep_if_best(lab, exercise, program)
+
+
+def recorded_shares(lab: str) -> dict[str, float]:
+    """Return the fraction of its points that is recorded for each judged part."""
+    return {score.key: score.share for score in _scores(lab)}
+
+
+def is_finished(lab: Lab) -> bool:
+    """Return whether full marks are recorded for a lab."""
+    shares = recorded_shares(lab.name)
+    return sealed.solved() or all(shares.get(part.name) == 1 for part in load(lab.name).parts)
+
+
+def was_checked_last(lab: Lab, program: Program) -> bool:
+    """Return whether the latest recorded points are those of the same code."""
+    latest_score = max(_scores(lab.name), key=lambda score: score.time, default=None)
+    return latest_score is not None and latest_score.code == program.digest
+
+
+def setback(lab: Lab) -> str:
+    """Say which parts earn less than in the kept code, and how to get that back, or return ""."""
+    best = _best_code(lab)
+    if best is None:
+        return ""
+    shares = recorded_shares(lab.name)
+    names = [f"`{name}`" for name, share in best.shares.items() if shares.get(name, 1) < share]
+    if not names:
+        return ""
+    parts = join_names(names) if len(names) <= MAX_NAMED_PARTS else f"{len(names)} parts"
+    return (
+        f"Your earlier code earned more in {parts}. To get it back, copy it from "
+        f"`{best_code_path(lab)}` into your notebook."
+    )
+
+
+def best_code_path(lab: Lab) -> str:
+    """Return the path of the file with the kept code, in the course's folder."""
+    return f"{MY_CODE}/{lab.name}/best.py"
+
+
+def _scores(lab: str) -> list[PartScore]:
+    return [score for score in progress.load_all(PartScore) if score.name == lab]
+
+
+def _best_code(lab: Lab) -> BestCode | None:
+    """Return what is known of the kept code, unless the learner has deleted its file."""
+    is_present = (lab.root / best_code_path(lab)).is_file()
+    return progress.load(BestCode, lab.name) if is_present else None
+
+
+def _keep_if_best(lab: Lab, exercise: Exercise, program: Program) -> None:
+    code = program.digest
+    shares = {score.key: score.share for score in _scores(lab.name) if score.code == code}
+    best = _best_code(lab) or BestCode(code="", shares={}, name=lab.name)
+    if best.code == code:
+        shares = best.shares | shares
+    elif _points(exercise, shares) <= _points(exercise, best.shares):
+        return
+
+    header = _BEST_HEADER.format(lab=lab.name, points=_points(exercise, shares), max=exercise.max)
+    cells = [Cell.parse(lab.name, source) for source in program.own]
+    source = as_module([name for cell in cells for name in cell.defined_names], cells)
+    in_order = {part.name: shares[part.name] for part in exercise.parts if part.name in shares}
+    with suppress(OSError):  # Without its record, nothing claims that the code is kept.
+        write_atomically(lab.root / best_code_path(lab), f"{header}\n{source}".encode())
+        progress.save(BestCode(code, in_order, name=lab.name))
+
+
+def _points(exercise: Exercise, shares: Mapping[str, float]) -> float:
+    return round(sum(part.points * shares.get(part.name, 0) for part in exercise.parts), 2)

@@ -1,0 +1,379 @@
+"""Shows the check of a lab with stages, in two outputs.
+
+The first is the track of stages, which is replaced as the check goes on. The second is the
+learner's stage: a briefing on arrival, and after the first edit the debugger. It appears once, as
+soon as its failure is known, so that the learner can use it while the earlier stages are checked.
+"""
+
+from __future__ import annotations
+
+import time
+from dataclasses import dataclass, field
+from functools import cache
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from labkit.authoring import result_view
+from labkit.authoring.parts import AnyPart
+from labkit.authoring.result import ExerciseResult, PartResult
+from labkit.authoring.survived import Survived
+from labkit.catalog import Lab
+from labkit.check import Violation
+from labkit.course.files.sealed import rendered
+from labkit.course.files.stage_texts import StageText, link_to_stage, read_stage_texts
+from labkit.course.notebook.judging import PROGRESS_INTERVAL, Output, is_in_kernel
+from labkit.course.notebook.lab_picture import playing_html
+from labkit.course.notebook.track import Track
+from labkit.display import STYLE, Card, markup
+from labkit.engine.trace.descriptions import join_names
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.counterexamples.counterexample_view import sentence, verdict_html, with_code
+from labkit.view.assets import script_element
+from labkit.view.kernel import shell
+
+PICTURE_WIDTH = 640  # in pixels; it leaves room for the task beside it
+# A longer run cannot be followed in ten seconds, so its picture begins at the last fault,
+MAX_PICTURED_EVENTS = 1500
+# or, without one, this many virtual seconds before the violation.
+SECONDS_BEFORE_VIOLATION = 0.5
+
+_LAST_GOAL = "Keep every rule under all faults of the system model"
+_LAST_STAGE = StageText(
+    task="Each stage was about one kind of problem. Now the faults are combined, and the run "
+    f"shown here has found one that the stages have missed.\n\n**{_LAST_GOAL}.**",
+    goal=_LAST_GOAL,
+)
+_INTERRUPTED = (
+    "You have interrupted the check. The stages with a tick are recorded, and the others may still "
+    "fail. Run this cell again to go on."
+)
+
+
+class Stop(NamedTuple):
+    """A stage as the track shows it.
+
+    Attributes:
+        state: "done", "here", "broken", "skipped" or "open". It is also a CSS class.
+        label: What is written on it.
+        title: Its heading and its state, in words.
+    """
+
+    state: str
+    label: str
+    title: str
+
+
+class News(NamedTuple):
+    """The banner for what has just been finished."""
+
+    headline: str
+    feat: str
+    gain: str
+
+
+@dataclass(frozen=True)
+class TrackResult(ExerciseResult):
+    """The result of a lab with stages.
+
+    Attributes:
+        card: The track and the stage together.
+        shown_by: The execution count of the cell that shows them already, if any.
+    """
+
+    card: Card = field(kw_only=True, repr=False, compare=False)
+    shown_by: int | None = field(kw_only=True, repr=False, compare=False)
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        return self.card._repr_mimebundle_()
+
+    def _ipython_display_(self) -> None:
+        from IPython.display import display
+
+        if self.shown_by != shell().execution_count:
+            display(self.card)  # type: ignore[no-untyped-call]
+
+
+class TrackPage:
+    """The outputs of one check of a `Track`. It is that track's `Watcher`.
+
+    Attributes:
+        is_unchanged: Whether the code is the same as in the last check.
+    """
+
+    def __init__(self, lab: Lab, track: Track):
+        self.is_unchanged = False
+        self._track = track
+        self._headings = dict(enumerate(track.exercise.track, start=1))
+        self._texts = read_stage_texts(lab)
+        self._first_stage = track.stage
+        self._track_output = Output()
+        self._stage_card: Card | None = None
+        self._last_update = 0.0
+        self._progress: dict[str, Any] = {}
+        self._early_verdict = ""
+        self._news_in_view: News | None = None
+
+    def update(self, part: AnyPart, done: int, total: int) -> None:
+        """Show which stage is being checked."""
+        is_new_part = done == 0
+        if not is_new_part and time.monotonic() < self._last_update + PROGRESS_INTERVAL:
+            return
+        self._last_update = time.monotonic()
+        number = self._track.stage_of(part.name)
+        label = f"Checking stage {number}"
+        if number > len(self._track.exercise.stages):
+            label = f"{done:,} of {total:,} runs"
+        self._progress = {"label": label, "done": done, "total": total}
+        self._track_output.show(self._track_card())
+
+    def alert(self, violation: Violation) -> None:
+        """Show a violation while its run is shrunk. A new stage is meant to fail, so not there."""
+        if self._track.stage == self._first_stage and not self._track.is_arrival:
+            self._early_verdict = self._early_verdict or violation.message
+            self._track_output.show(self._track_card())
+
+    def show_stage(self) -> None:
+        """Show the learner's stage and the failure."""
+        stage_card = self._stage_with_failure(self._track.result())
+        self._early_verdict = ""
+        self._show(self._track_card(), stage_card)
+
+    def show_goal_alone(self) -> None:
+        """Show the track and the task, for an error that follows instead of a verdict."""
+        self._progress = {}
+        self._early_verdict = ""
+        text = self._text(self._track.stage)
+        card = Card(verdict_html(self._goal_html("Goal:", text)), f"Goal: {sentence(text.goal)}")
+        self._show(self._track_card(), card)
+
+    def finish(self, result: ExerciseResult) -> TrackResult:
+        """Show the final track, and return a result that the same cell does not show again."""
+        self._progress = {}
+        self._early_verdict = ""
+        track_card = self._track_card(result)
+        stage_card = self._show(track_card, _ending(result))
+        card = Card(track_card.html + stage_card.html, f"{track_card.text}\n{stage_card.text}")
+        shown_by = shell().execution_count if is_in_kernel() else None
+        return TrackResult(**vars(result), card=card, shown_by=shown_by)
+
+    def _show(self, track_card: Card, stage_card: Card) -> Card:
+        """Replace the track, and add the stage unless there is one. Return the stage's card."""
+        self._track_output.show(track_card)
+        if self._stage_card is None:
+            self._stage_card = stage_card
+            Output().show(stage_card)
+        return self._stage_card
+
+    # --- The track
+
+    def _track_card(self, final_result: ExerciseResult | None = None) -> Card:
+        stops = [self._stop(number) for number in self._track.stages]
+        points = self._points() if final_result else ""
+        news = self._news(final_result)
+        warnings, notes = self._remarks(final_result) if final_result else ([], [])
+        # A win comes into view once. Later updates leave the learner's scrolling alone.
+        is_fresh_news = news is not None and self._news_in_view is None
+        self._news_in_view = news or self._news_in_view
+        html = _render(
+            "track",
+            style=STYLE,
+            stops=stops,
+            points=points,
+            progress=self._progress,
+            news=news,
+            early_verdict=self._early_verdict,
+            warnings=warnings,
+            notes=notes,
+            script=script_element("verdict.js") if is_fresh_news else "",
+        )
+        row = " ".join(f"[{stop.label}]" for stop in stops)
+        lines = [f"{row}  {points}".rstrip(), "  ".join(news or ()), *warnings, *notes]
+        return Card(html, "\n".join(filter(None, lines)))
+
+    def _stop(self, number: int) -> Stop:
+        track = self._track
+        heading = self._headings[number]
+        is_numbered = number <= len(track.exercise.stages)
+        if number == track.stage and not track.is_finished:
+            return Stop("here", heading, f"{heading} (you are here)")
+        if track.passes(number):
+            return Stop("done", "✓" if is_numbered else f"✓ {heading}", f"{heading} (passes)")
+        if track.is_broken(number):
+            return Stop("broken", f"✗ Stage {number}", f"{heading} (no longer passes)")
+        label = str(number) if is_numbered else heading
+        if track.passes(number) is False and track.is_skipped(number):
+            return Stop("skipped", f"{label} skipped", f"{heading} (skipped, and does not pass)")
+        return Stop("open", label, f"{heading} (not checked)")
+
+    def _points(self) -> str:
+        track = self._track
+        if any(map(track.is_broken, track.stages)):
+            return ""  # The stage that needs repair matters now, and not a total.
+        total = f"{track.result().score:g} of {track.exercise.max:g} points"
+        return total if track.is_finished else f"{total} so far"
+
+    def _news(self, final_result: ExerciseResult | None) -> News | None:
+        track = self._track
+        names = {name for number in track.won for name in track.stages[number]}
+        parts = [part for part in track.result().parts if part.name in names]
+        points = round(sum(part.points for part in parts), 2)
+        gain = f"+{points:g}" if points else ""
+        if final_result and final_result.passed:
+            survived = final_result.survived
+            return News("✓ Lab complete", survived.sentence() if survived else "", gain)
+        if not track.won or not all(map(track.passes, track.won)):
+            return None
+
+        survived = sum((part.survived for part in parts), Survived())
+        feat = survived.sentence() if survived.crashes or survived.partitions else ""
+        if len(track.won) > 1:
+            return News(f"✓ Stages {join_names([*map(str, track.won)])} done", feat, gain)
+        (number,) = track.won
+        name, _, _ = self._headings[number].partition(":")
+        return News(f"✓ {name} done", f"{sentence(parts[-1].title)} {feat}".rstrip(), gain)
+
+    def _remarks(self, result: ExerciseResult) -> tuple[list[str], list[str]]:
+        """Return the warnings and the notes that stand below the final track."""
+        track = self._track
+        warnings = [result.version_warning, result.unrun_edit]
+        if track.is_interrupted:
+            warnings.append(_INTERRUPTED)
+        notes = [*result.notes, result.setback]
+        broken_parts = [
+            track.failure_in(number) for number in filter(track.is_broken, track.stages)
+        ]
+        first_broken = next(filter(None, broken_parts), None)
+        if first_broken and not self._shows_broken_stage():
+            notes.insert(
+                0,
+                f"Stage {track.stage_of(first_broken.name)} passed before, and fails now. "
+                f"{sentence(first_broken.message)} For its replay: "
+                f"`{result_view.call_for_part(first_broken, result)}`",
+            )
+        return list(filter(None, warnings)), [sentence(note) for note in notes if note]
+
+    def _shows_broken_stage(self) -> bool:
+        track = self._track
+        return track.shown is not None and track.is_broken(track.stage_of(track.shown.name))
+
+    # --- The stage
+
+    def _text(self, number: int) -> StageText:
+        if number > len(self._track.exercise.stages):
+            return _LAST_STAGE
+        heading = self._headings[number]
+        without_file = StageText(task=f"See {link_to_stage(heading)}.", goal=heading)
+        return self._texts.get(heading, without_file)
+
+    def _stage_with_failure(self, result: ExerciseResult) -> Card:
+        track = self._track
+        part = track.shown
+        text = self._text(track.stage)
+        if part is None:
+            name = track.missing_names(track.stage)[0]
+            message = f"Run the cell that defines `{name}`, and then check again."
+            html = self._briefing_html(text, message)
+            return Card(verdict_html(html), f"Your task: {text.task}\n{message}")
+
+        advice = self._advice(part)
+        failure_html = result_view.failure_html(part, result, advice=advice)
+        if track.is_arrival and not self._shows_broken_stage():
+            run = part.counterexample
+            message = sentence(result.slip or part.message)
+            if run is not None and not result.slip:
+                message = sentence(run.violation.message, run.picture["nodes"])
+            html = self._briefing_html(text, message, run, failure_html)
+            introduction = f"{self._briefing_heading()}: {text.task}"
+        else:
+            label = "Your code is unchanged. Goal:" if self.is_unchanged else "Goal:"
+            if self._shows_broken_stage():
+                number = track.stage_of(part.name)
+                label = f"Stage {number} passed before, and fails now. Your goal is still:"
+                if (
+                    text is _LAST_STAGE
+                ):  # That has no hints, so those of the broken stage help more.
+                    text = self._text(number)
+                    label = f"Stage {number} passed before, and fails now. Its goal:"
+            html = self._goal_html(label, text) + failure_html
+            introduction = f"{label} {sentence(text.goal)}"
+
+        lines = [introduction, result.slip, *result_view.failure_lines(part, result)]
+        lines += [result.retried, result.output_note, result_view.pointer_to_steps(part, result)]
+        return Card(verdict_html(html), "\n".join(filter(None, [*lines, advice])))
+
+    def _advice(self, part: PartResult) -> str:
+        track = self._track
+        lab = track.exercise.name
+        advice = "For the whole score, add `all_parts=True`."
+        if self._shows_broken_stage():
+            number = track.stage_of(part.name)
+            return f'To go back to stage {number}: `check("{lab}", stage={number})`. {advice}'
+        if track.stage < len(track.stages) and not track.is_skipped(track.stage):
+            return f'Stuck? Go on with `check("{lab}", stage={track.stage + 1})`. {advice}'
+        return advice
+
+    def _briefing_heading(self) -> str:
+        if self._track.is_skipped(self._track.stage):
+            return "Back to a stage that you have skipped"
+        if self.is_unchanged:
+            return "Your code is unchanged. Your task"
+        return "Your next task" if self._track.won else "Your task"
+
+    def _briefing_html(
+        self, text: StageText, message: str, run: Counterexample | None = None, failure: str = ""
+    ) -> str:
+        return _render(
+            "briefing",
+            heading=self._briefing_heading(),
+            task=rendered(text.task),
+            folds=[(title, rendered(hint)) for title, hint in text.hints],
+            picture=_picture_html(run) if run else "",
+            message=message,
+            failure=failure if run else "",
+        )
+
+    def _goal_html(self, label: str, text: StageText) -> str:
+        folds = [("Task", rendered(text.task))]
+        for number, (title, hint) in enumerate(text.hints, start=1):
+            short_title = f"Hint {number}"  # All titles must fit into the goal's line.
+            lead_in = "" if title == short_title else f"**{title}:** "
+            folds.append((short_title, rendered(lead_in + hint)))
+        return _render("goal", label=label, goal=rendered(sentence(text.goal)), folds=folds)
+
+
+def _ending(result: ExerciseResult) -> Card:
+    """Return what stands below the track if no failure does."""
+    if not result.passed:
+        return Card(html="", text="")
+    steps = [f'To hand in your work, save the notebook, and run `submit("{result.exercise}")`.']
+    if result.survived is not None:
+        steps.append(result_view.pointer_to_why(result))
+    remarks = list(filter(None, [result.retried, result.output_note, result.score_note]))
+    html = _render(
+        "ending",
+        steps=steps,
+        next_link=result.next_link,
+        remarks=remarks,
+        parts=result_view.folded_parts_html(result),
+    )
+    next_lines = [f"Next → {result.next_link[0]}"] if result.next_link else []
+    return Card(verdict_html(html), "\n".join([*steps, *next_lines, *remarks]))
+
+
+def _picture_html(run: Counterexample) -> str:
+    violation = run.violation
+    start = 0.0
+    if violation.seq > MAX_PICTURED_EVENTS:
+        fault_times = [fault.time for fault in run.faults if 0 < fault.time < violation.time]
+        start = max(fault_times, default=max(0.0, violation.time - SECONDS_BEFORE_VIOLATION))
+    replay = run.view(title="Your code, as it is now", start=start)
+    return playing_html(replay.opening(width=PICTURE_WIDTH).html())
+
+
+def _render(view: str, **values: Any) -> str:
+    return str(markup(_template(), view=view, with_code=with_code, **values))
+
+
+@cache
+def _template() -> str:
+    return Path(__file__).with_name("track_page.html.j2").read_text("utf-8")
