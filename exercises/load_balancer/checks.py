@@ -48,6 +48,9 @@ OVERLOAD_DEADLINE = 1.0  # seconds that a client waits in an overload
 # The deadline when several balancers overload the servers. It leaves time for several retries, so
 # that only a balancer that does not recover misses it.
 STORM_DEADLINE = 45.0
+# The deadline when tail latency is measured. Even one slow server completes all orders in this
+# time, so a long queue costs only the measure's points, and is not reported as a lost order.
+TAIL_DEADLINE = 100.0
 MAX_FAULT_SECONDS = 3.0
 SERVER_FAULTS = ("crash", "slow", "full")
 SLOW_SERVER_DELAY = 0.4  # seconds; an order usually takes 0.1 s
@@ -187,6 +190,12 @@ def unequal(s: Scenario) -> None:
     run_load(s, 15.0, rate=18.0)
     drain(s, 20.0)
 
+    def all_are_answered() -> bool:
+        crowd = s.state(CROWD)
+        return crowd["done"] + crowd["refused"] >= crowd["asked"]
+
+    s.wait_until(all_are_answered, TAIL_DEADLINE, may_time_out="the rule Progress judges that")
+
 
 def one_fault(s: Scenario) -> None:
     """One server has a fault, under a load that the others can carry."""
@@ -203,9 +212,10 @@ def trouble(s: Scenario) -> None:
     In half of the runs the first one then fails twice more. It must be ejected each time, and
     readmitted no later than the first time.
     """
-    run_load(s, s.random.uniform(1.0, 2.0), rate=24.0)
+    # The first run begins at once with a server that fails every order, so it is quick to watch.
+    run_load(s, s.draw(calm_seconds=(0.25, 1.5, 1.0)), rate=24.0)
     servers = s.random.sample(s.nodes("Server"), 2)
-    kinds = s.draw(faults=list(permutations(SERVER_FAULTS, 2)))
+    kinds = s.draw(faults=list(permutations(("full", "slow", "crash"), 2)))
     episodes = list(zip(servers, kinds, strict=True))
     if s.draw(fails_again=(False, True)):
         episodes += 2 * episodes[:1]
@@ -327,7 +337,7 @@ exercise = Exercise(
         part(
             "spread",
             "Every order is processed once, and equal servers get equal work",
-            1,
+            0.75,
             quiet,
             (answers, rules.spread, RETRIES_WHEN_QUIET, served(REPLY_DEADLINE)),
             pays_for=(RETRIES_WHEN_QUIET,),
@@ -335,15 +345,15 @@ exercise = Exercise(
         part(
             "tail",
             "Some servers are slower, but tail latency stays low",
-            1,
+            0.75,
             unequal,
-            (answers, served(20.0)),
+            (answers, served(TAIL_DEADLINE)),
             measure=TAIL,
         ),
         part(
             "retry",
             "A server crashes, slows down or fails every order, and no client notices",
-            1,
+            1.5,
             one_fault,
             (answers, served(REPLY_DEADLINE)),
             runs=len(SERVER_FAULTS),

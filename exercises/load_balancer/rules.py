@@ -392,10 +392,7 @@ def few_retries(ratio: float) -> Rule:
         order = orders.attempted(message)
         if order is None or orders.attempts <= ratio * placed_count + EXTRA_RETRIES:
             return None
-        text = (
-            f"{message.sender} has sent servers {orders.attempts} requests for {placed_count} "
-            "orders"
-        )
+        text = f"the servers have been sent {orders.attempts} requests for {placed_count} orders"
         evidence = order.cite_story(past)
         is_retry = len(order.attempts) > 1
         if past.now - order.attempts[0].time < MIN_TIMEOUT:

@@ -33,8 +33,14 @@ def test_two_random_choices_score_higher_than_round_robin_on_tail_latency():
     )
 
 
-def test_the_starter_is_told_about_its_queue_and_not_about_retries():
-    assert judged(BALANCER.stub, "tail").cause == ("Progress", "long-queue")
+def test_the_starter_is_first_shown_that_one_server_does_all_the_work():
+    result = BALANCER.exercise.stage(1).evaluate(BALANCER.build(BALANCER.stub), shrinking=0)
+    assert result.failed_parts[0].cause == ("Even load", "pile")
+
+
+def test_an_order_that_waits_at_a_healthy_server_is_not_blamed_on_missing_retries():
+    (storm,) = BALANCER.judge(BALANCER.stub, [2], ["storm"]).parts  # anonymous orders, s1 is slow
+    assert storm.cause == ("Progress", "long-queue")
 
 
 def test_a_late_reply_to_an_earlier_call_does_not_make_a_refusal_needless():
