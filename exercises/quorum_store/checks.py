@@ -498,7 +498,7 @@ exercise = Exercise(
         Part(
             "gone",
             "A read returns the latest write although one server misses it or fails",
-            1,
+            1.5,
             one_dies,
             RULES,
             roles=ROLES,
@@ -506,7 +506,7 @@ exercise = Exercise(
         Part(
             "last",
             "A read returns the latest write despite restarts and lost messages",
-            1.5,
+            1,
             last_write,
             RULES,
             roles=ROLES,
@@ -553,7 +553,7 @@ exercise = Exercise(
         "a server that restarts": ("last",),
         "two writes at once": ("writers",),
         "a writer that crashes": ("back",),
-        "too many messages": ("cheap",),
-        "a server that stays behind": ("repair",),
+        # One stage, because a write-back on every read also repairs. Dropping it loses "repair".
+        "too many messages": ("cheap", "repair"),
     },
 )
