@@ -52,6 +52,10 @@ MAX_PAUSE = Range(0.03, 0.4)
 WIDE_ATTACK = 0.8  # seconds
 # The share of a wide run's transfers that have two payers. More would leave few without a conflict.
 SHARED_PAYMENT_PROBABILITY = 0.3
+# Rounds of three transfers. A few fill the disk of a coordinator that deletes nothing, in a run
+# that is short enough to watch. Many also expose one that keeps only a few bytes of each commit.
+FEW_ROUNDS = 12
+MANY_ROUNDS = 60
 
 MODEL = SystemModel(
     clusters=(ROLES,),
@@ -449,18 +453,21 @@ def coordinator_gone(s: Scenario) -> None:
 def busy(s: Scenario) -> None:
     """Many transfers without conflicts. Every fourth lacks the money.
 
-    In half of the runs, a restart and a lost message come first. They must not stop the
+    In one run of three, a restart and a lost message come first. They must not stop the
     coordinator from deleting later decisions.
     """
     clients = Clients(s)
-    if s.draw(has_faults=(False, True)):
+    rounds, has_faults = s.draw(
+        rounds_and_faults=((FEW_ROUNDS, False), (MANY_ROUNDS, True), (MANY_ROUNDS, False))
+    )
+    if has_faults:
         clients.send()
         if acknowledgement := clients.wait_for_send("Acknowledged"):
             s.drop(acknowledgement)
         s.restart(COORDINATOR)
         clients.resolve()
 
-    clients.pay_themselves(rounds=60)
+    clients.pay_themselves(rounds)
     clients.finish()
 
 
@@ -547,7 +554,7 @@ exercise = Exercise(
         Part(
             "silent",
             "A bank is unreachable for a while, and misses a decision",
-            1,
+            1.5,
             silent,
             RULES,
             roles=ROLES,
@@ -555,7 +562,7 @@ exercise = Exercise(
         Part(
             "lost",
             "Messages are lost, duplicated and reordered",
-            1.5,
+            1,
             lost,
             RULES,
             roles=ROLES,
@@ -586,7 +593,7 @@ exercise = Exercise(
             (*RULES, rules.forgetting),
             roles=ROLES,
             measure=WRITES,
-            runs=2,
+            runs=3,
             pays_for=(rules.forgetting,),
         ),
         Adversary(
