@@ -924,7 +924,7 @@ exercise = Exercise(
         Part(
             "adopt",
             "A proposer adopts the value that may have been chosen",
-            points=1,
+            points=1.5,
             scenario=unfinished_proposals,
             rules=RULES,
             roles=FIVE_SERVERS,
@@ -933,7 +933,7 @@ exercise = Exercise(
         Part(
             "promise",
             "An acceptor keeps its promises",
-            points=0.5,
+            points=1,
             scenario=partial(late_requests, restart=False),
             rules=RULES,
             roles=FIVE_SERVERS,
@@ -960,7 +960,7 @@ exercise = Exercise(
         Part(
             "one",
             "Proposers compete, and all clients are told the same value",
-            points=1.25,
+            points=0.75,
             scenario=competition,
             rules=RULES,
             roles=FIVE_SERVERS,
@@ -969,7 +969,7 @@ exercise = Exercise(
         Part(
             "majority",
             "A majority decides, and a minority waits",
-            points=1.25,
+            points=0.75,
             scenario=majorities,
             rules=RULES,
             size=(5, 4, 5),
