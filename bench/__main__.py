@@ -6,7 +6,7 @@ Prints each table once measured.
 import argparse
 from functools import partial
 
-from bench import bugs, check, checkers, exchange, explanations, grading, network
+from bench import bugs, check, checkers, exchange, explanations, grading, network, stages
 
 TABLES = {
     "messages": partial(exchange.measure, exchange.EVERY_WAY, 5),
@@ -14,6 +14,7 @@ TABLES = {
     "histories": checkers.measure,
     "network": network.measure,
     "check": check.measure,
+    "stages": stages.measure,
     "grading": grading.measure,
     "bugs": partial(bugs.measure, bugs.QUICK),
     "hard-bugs": partial(bugs.measure, bugs.HARD),

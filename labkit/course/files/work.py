@@ -4,6 +4,7 @@ import os
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
+from urllib.parse import quote
 
 from labkit.catalog.course import FILE
 
@@ -34,6 +35,14 @@ def _is_set_apart(folder: Path) -> bool:
 def short_path(file: Path, root: Path) -> str:
     """Return how a message names a file: relative to the course's folder, if it is in there."""
     return file.relative_to(root).as_posix() if file.is_relative_to(root) else str(file)
+
+
+def url_of(file: Path, folder: Path) -> str:
+    """Return the address with which a notebook in `folder` links to a file."""
+    try:
+        return quote(os.path.relpath(file, folder).replace(os.sep, "/"))
+    except ValueError:  # On Windows, no relative path leads to another drive.
+        return file.as_uri()
 
 
 def write_atomically(file: Path, content: bytes) -> None:

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import ast
 import json
-import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
-from urllib.parse import quote
 
 from labkit.catalog import Course, CourseError, CoursePlan, Lab, Unit, cells, current_course
 from labkit.catalog.schedule import (
@@ -21,6 +19,7 @@ from labkit.catalog.schedule import (
 )
 from labkit.course.files.manifest import original_files
 from labkit.course.files.openings import Opening, stored_opening
+from labkit.course.files.work import url_of
 from labkit.course.notebook import plans, progress, scores
 from labkit.course.notebook.notices import Notices, recent_notices
 from labkit.course.notebook.progress import (
@@ -233,7 +232,7 @@ def course_map(
         weeks=weeks,
         status_of=status_of,
         hours=format_hours,
-        url=lambda status: _url(status.entry, folder),
+        url=lambda status: url_of(status.entry.notebook, folder),
     )
 
     rows = [f"{notice.day}: {line}" for notice in notices for line in notice.lines]
@@ -284,7 +283,7 @@ def link_after(lab: Lab) -> tuple[str, str] | None:
     for entry in course.entries_after(course.lab(lab.name), plans.chosen_plan(course)):
         if notebook := _read(entry.notebook):
             status = EntryProgress(entry=entry, title=_title(entry, notebook), counts={})
-            return status.label, _url(entry, Path.cwd())
+            return status.label, url_of(entry.notebook, Path.cwd())
     return None
 
 
@@ -321,10 +320,6 @@ def _find_unit(course: Course, number: int) -> Unit:
 
 def _load_records(*kinds: type[Record]) -> list[Record]:
     return [record for kind in kinds for record in progress.load_all(kind)]
-
-
-def _url(entry: Unit | Lab, folder: Path) -> str:
-    return quote(os.path.relpath(entry.notebook, folder).replace(os.sep, "/"))
 
 
 def _next_to_work_on(statuses: Sequence[EntryProgress]) -> EntryProgress | None:

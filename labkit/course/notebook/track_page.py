@@ -21,8 +21,10 @@ from labkit.catalog import Lab
 from labkit.check import Violation
 from labkit.course.files.sealed import rendered
 from labkit.course.files.stage_texts import StageText, link_to_stage, read_stage_texts
+from labkit.course.files.work import url_of
 from labkit.course.notebook.judging import PROGRESS_INTERVAL, Output, is_in_kernel
 from labkit.course.notebook.lab_picture import playing_html
+from labkit.course.notebook.scores import best_code_path
 from labkit.course.notebook.track import Track
 from labkit.display import STYLE, Card, markup
 from labkit.engine.trace.descriptions import join_names
@@ -103,6 +105,7 @@ class TrackPage:
     def __init__(self, lab: Lab, track: Track):
         self.is_unchanged = False
         self._track = track
+        self._best_code_url = url_of(lab.root / best_code_path(lab), Path.cwd())
         self._headings = dict(enumerate(track.exercise.track, start=1))
         self._texts = read_stage_texts(lab)
         self._first_stage = track.stage
@@ -171,6 +174,7 @@ class TrackPage:
         points = self._points() if final_result else ""
         news = self._news(final_result)
         warnings, notes = self._remarks(final_result) if final_result else ([], [])
+        setback = final_result.setback if final_result else ""
         # A win comes into view once. Later updates leave the learner's scrolling alone.
         is_fresh_news = news is not None and self._news_in_view is None
         self._news_in_view = news or self._news_in_view
@@ -184,10 +188,12 @@ class TrackPage:
             early_verdict=self._early_verdict,
             warnings=warnings,
             notes=notes,
+            setback=setback,
+            best_code_url=self._best_code_url,
             script=script_element("verdict.js") if is_fresh_news else "",
         )
         row = " ".join(f"[{stop.label}]" for stop in stops)
-        lines = [f"{row}  {points}".rstrip(), "  ".join(news or ()), *warnings, *notes]
+        lines = [f"{row}  {points}".rstrip(), "  ".join(news or ()), *warnings, *notes, setback]
         return Card(html, "\n".join(filter(None, lines)))
 
     def _stop(self, number: int) -> Stop:
@@ -238,7 +244,7 @@ class TrackPage:
         warnings = [result.version_warning, result.unrun_edit]
         if track.is_interrupted:
             warnings.append(_INTERRUPTED)
-        notes = [*result.notes, result.setback]
+        notes = list(result.notes)
         broken_parts = [
             track.failure_in(number) for number in filter(track.is_broken, track.stages)
         ]
@@ -250,7 +256,7 @@ class TrackPage:
                 f"{sentence(first_broken.message)} For its replay: "
                 f"`{result_view.call_for_part(first_broken, result)}`",
             )
-        return list(filter(None, warnings)), [sentence(note) for note in notes if note]
+        return list(filter(None, warnings)), [sentence(note) for note in notes]
 
     def _shows_broken_stage(self) -> bool:
         track = self._track
@@ -345,7 +351,7 @@ def _ending(result: ExerciseResult) -> Card:
     """Return what stands below the track if no failure does."""
     if not result.passed:
         return Card(html="", text="")
-    steps = [f'To hand in your work, save the notebook, and run `submit("{result.exercise}")`.']
+    steps = ["To hand in your work, save the notebook, and run the cell with `submit` below."]
     if result.survived is not None:
         steps.append(result_view.pointer_to_why(result))
     remarks = list(filter(None, [result.retried, result.output_note, result.score_note]))

@@ -79,7 +79,10 @@ function fitDebugger(holder) {
     holder.style.setProperty("--measured", "calc(var(--high) + var(--more))");
     return;
   }
-  const verdict = holder.closest(".labkit-result details, .labkit-result") ?? holder;
+  // A lab's track of stages is an output of its own, and belongs to the verdict below it.
+  const track = holder.closest(".jp-OutputArea")?.querySelector(".lk-track");
+  const verdict = holder.closest(".labkit-result details") ?? track ??
+    holder.closest(".labkit-result") ?? holder;
   const above = holder.getBoundingClientRect().top - verdict.getBoundingClientRect().top;
   const room = windowHeight - above - REPLAY_MARGIN;
   setHeight(holder, clamp(room, MIN_DEBUGGER_HEIGHT, MAX_DEBUGGER_HEIGHT));
