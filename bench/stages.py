@@ -17,7 +17,7 @@ from IPython.core.interactiveshell import InteractiveShell
 from labkit.authoring.labs import load
 from labkit.authoring.mutation import MutationSuite
 from labkit.authoring.variants import patched
-from labkit.catalog import Lab, cells, current_course
+from labkit.catalog import Lab, current_course
 from labkit.course.notebook.track_page import TrackPage
 
 ROOT = Path(__file__).parents[1]
@@ -62,9 +62,8 @@ def _columns(waits: list[Wait]) -> str:
 
 def _waits(lab: Lab) -> list[Wait]:
     """Arrive at each stage by the prescribed edits, and then time an edit that changes nothing."""
-    given, code = cells.sources(cells.for_students(cells.read(lab.solved), lab.solved))
-    if earlier_lab := cells.continued_lab(cells.read(lab.solved)):
-        _, code = cells.read_sources(current_course().lab(earlier_lab).solved)
+    suite = MutationSuite.of_lab(lab.name)
+    code = suite.stub
     shell = InteractiveShell.instance()
 
     def run(*sources: str) -> None:
@@ -73,7 +72,7 @@ def _waits(lab: Lab) -> list[Wait]:
                 shell.run_cell(source, store_history=True).raise_error()
 
     shell.reset()
-    run(given, "from labkit.course import check")
+    run(suite.given, "from labkit.course import check")
     call = f"result = check({lab.name!r})"
     show_stage = TrackPage.show_stage
     shown_times = []
@@ -100,8 +99,8 @@ def _edited(code: str) -> str:
 
 
 def _baseline(lab: Lab) -> float:
-    exercise = load(lab.name)
-    suite = MutationSuite(exercise, *cells.read_sources(lab.solved))
+    suite = MutationSuite.of_lab(lab.name)
+    exercise = suite.exercise
     scripted_names = [name for names in exercise.stages.values() for name in names]
     start_time = time.process_time()
     exercise.only(*scripted_names).evaluate(suite.build(suite.solution))

@@ -65,7 +65,7 @@ def course(folder: Path) -> Path:
     shutil.copytree(
         COURSE.lab(EXERCISE).folder,
         lab.folder,
-        ignore=shutil.ignore_patterns("*.ipynb", "given.py", "starter.txt"),
+        ignore=shutil.ignore_patterns("*.ipynb", "given.py", "starter.txt", "stages.json"),
     )
     # one run for each scripted part is enough here
     with (lab.folder / "checks.py").open("a") as checks:

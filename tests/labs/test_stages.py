@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 
 from labkit import LabkitError
-from labkit.authoring.earlier_failures import Retrials
 from labkit.authoring.parts import Adversary
 from labkit.authoring.result import ExerciseResult
 from labkit.authoring.result_view import result_text
@@ -21,7 +20,7 @@ from labkit.catalog import cells, use_course
 from labkit.course import check, finished_system
 from labkit.course.files.openings import stored_opening
 from labkit.course.publish import handout
-from tests.harness.audit import in_audit, sampled
+from tests.harness.audit import in_audit
 from tests.harness.courses import labkit, notebook, replace_in
 from tests.harness.suites import COURSE, LABS, STAGED_LABS, lab_suite
 
@@ -57,13 +56,13 @@ def test_each_lab_with_stages_has_their_edits() -> None:
 
 
 @pytest.mark.parametrize("lab", STAGED_LABS)
-def test_the_stages_cover_all_scripted_parts_and_each_has_its_check(lab: str) -> None:
+def test_the_stages_cover_all_scripted_parts_and_one_check_follows_the_code(lab: str) -> None:
     exercise = lab_suite(lab).exercise
     staged_names = [name for names in exercise.stages.values() for name in names]
     assert staged_names == [part.name for part in exercise.parts if not isinstance(part, Adversary)]
-    code = "\n".join(cells.texts(COURSE.lab(lab).solved, "code"))
-    checked_stages = [int(number) for number in re.findall(r"stage=(\d+)", code)]
-    assert checked_stages == list(range(1, len(exercise.stages) + 1))
+    roles = [cells.role(cell) for cell in cells.read(COURSE.lab(lab).solved).cells]
+    cells_from_code_to_check = roles[roles.index("solution") : roles.index("check")]
+    assert set(cells_from_code_to_check) == {"solution"}
 
 
 @pytest.mark.parametrize("lab", STAGED_LABS)
@@ -100,36 +99,22 @@ def test_the_last_edit_gives_full_marks(lab: str) -> None:
     assert result.passed, result_text(result)
 
 
-@pytest.mark.parametrize("lab", sampled(STAGED_LABS, always=["rpc", "load-balancer"]))
-def test_a_failed_stage_can_be_checked_again_and_then_with_the_whole_lab(lab: str) -> None:
-    suite = lab_suite(lab)
-    whole_lab = suite.exercise
-    retrials = Retrials()
-    for number, _ in enumerate(whole_lab.stages, start=1):
-        build = suite.build(program_after(lab, number - 1))
-        for exercise in (whole_lab.stage(number), whole_lab.stage(number), whole_lab.limited(1)):
-            retrials = Retrials(retrials.failures)
-            result = exercise.evaluate(
-                build, retrials=retrials, payers=whole_lab.parts, shrinking=0, stops_early=True
-            )
-            assert result.failed_parts
-            retrials.add(result.failed_parts[0])
-
-
-def test_a_stage_says_what_comes_next() -> None:
-    def report(*, edits: int, stage: int) -> str:
-        session.run(program_after("rpc", edits))
-        return result_text(session.run(f'check("rpc", stage={stage})'))
-
+@pytest.mark.parametrize("lab", ["rpc", *(in_audit(lab) for lab in STAGED_LABS if lab != "rpc")])
+def test_each_edit_leads_to_the_next_stage_and_its_failing_run(lab: str) -> None:
+    exercise = lab_suite(lab).exercise
     with notebook() as session:
         session.run("from labkit.course import check")
-        session.run(lab_suite("rpc").given)
-        assert "Next" not in report(edits=0, stage=1)
-        assert "Stage 1 failed when it was last checked" in report(edits=0, stage=2)
-        assert "Next → Stage 2: a server that crashes" in report(edits=1, stage=1)
-        assert "Stage 1" not in report(edits=1, stage=2)
-        assert "Next → Stage 5" in report(edits=4, stage=4)  # although it exceeds the disk limit
-        assert 'Next, run `check("rpc")`' in report(edits=5, stage=5)
+        session.run(lab_suite(lab).given)
+        for edits, heading in enumerate(exercise.stage_headings):
+            session.run(program_after(lab, edits))
+            result = session.run(f"check({lab!r})")
+            assert result.card.text.startswith("[✓] " * edits + f"[{heading}]"), result.card.text
+            assert ("Your next task" in result.card.text) == (edits > 0)
+            assert ("Your code, as it is now" in result.card.html) == bool(result.counterexample)
+            assert not result.setback
+            assert session.run(f"check({lab!r})").score == result.score
+        session.run(program_after(lab, len(exercise.stages)))
+        assert "Lab complete" in session.run(f"check({lab!r})").card.text
 
 
 def test_a_stage_can_fail_in_a_lab_that_is_worth_no_points() -> None:
@@ -140,9 +125,8 @@ def test_a_stage_can_fail_in_a_lab_that_is_worth_no_points() -> None:
 @pytest.mark.parametrize(
     ("lab", "options", "problem"),
     [
-        ("rpc", {"stage": 0}, "from 1 to 5"),
-        ("rpc", {"stage": "store"}, "from 1 to 5"),
-        ("rpc", {"stage": 1, "part": "store"}, "not both"),
+        ("rpc", {"stage": 0}, "from 1 to 6"),
+        ("rpc", {"stage": "store"}, "from 1 to 6"),
         ("bully", {"stage": 1}, "has no stages"),
     ],
 )
@@ -160,7 +144,7 @@ def test_a_stage_takes_the_next_parts(parts: tuple[str, ...]) -> None:
 @pytest.mark.parametrize("lab", STAGED_LABS)
 def test_the_picture_survives_running_its_cell_and_names_no_private_message(lab: str) -> None:
     opening = stored_opening(COURSE.lab(lab).notebook.read_bytes())
-    assert finished_system(lab)._repr_mimebundle_()["text/html"] == opening.html
+    assert opening.html in finished_system(lab).html
 
     svg = base64.b64decode(re.search(r'base64,([^"]+)', opening.html)[1]).decode()
     suite = lab_suite(lab)

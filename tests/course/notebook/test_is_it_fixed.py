@@ -10,6 +10,7 @@ import pytest
 from labkit.catalog import Course
 from labkit.course.notebook import progress
 from labkit.course.notebook.remembered import FAILURES_VARIABLE, LabFailures
+from labkit.course.notebook.scores import recorded_shares
 from tests.harness.courses import Notebook, notebook
 
 CHECKS = """
@@ -172,15 +173,11 @@ def check_breaking(course: Course, session: Notebook, slow: None):
     return run
 
 
-def recorded_shares() -> dict[str, float]:
-    return {score.key: score.share for score in progress.load_all(progress.PartScore)}
-
-
-def test_a_violation_stops_the_parts_of_its_class_which_keep_their_points(check_breaking):
+def test_a_violation_stops_the_parts_of_its_class_which_then_have_no_points(check_breaking):
     check_breaking()
     result, order = check_breaking("A", "C")
     assert order == ["cheap", "early", "apart", "early"]
-    assert recorded_shares() == {"cheap": 1, "early": 0, "middle": 1, "apart": 1, "late": 1}
+    assert recorded_shares("first") == {"cheap": 1, "early": 0, "apart": 1}
     for report in result._repr_mimebundle_().values():
         assert "stopped at a failure" in report and "of 10 points" not in report
         assert "all_parts=True" in report and "upper bound" not in report

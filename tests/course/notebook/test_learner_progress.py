@@ -28,11 +28,9 @@ def check_solution(course: Course, *calls: str) -> None:
 
 
 @pytest.mark.usefixtures("slow")
-def test_the_points_of_each_part_are_recorded_unless_the_seeds_were_chosen(course: Course) -> None:
-    check_solution(course, "check('first', seeds=1)")
+def test_the_points_of_each_part_are_recorded_unless_the_runs_were_chosen(course: Course) -> None:
+    check_solution(course, "check('first', seeds=1)", "check('first', part='restarts')")
     assert overview().text.startswith("Begin → Lab: The largest number")
-    check_solution(course, "check('first', part='restarts')")
-    assert "Continue →" in overview().text and "7.5 of 10 points" in overview().text
     check_solution(course, "check('first')")
     assert "1 of 1 lab complete · 10 of 10 points" in overview().text
     reset_progress("first")
@@ -89,9 +87,9 @@ def test_a_folder_that_cannot_be_written_is_reported_once(
 ) -> None:
     # A path below a file cannot be written even by root, whom permissions would not stop.
     monkeypatch.setenv("LABKIT_PROGRESS", str(course.file / "progress"))
-    check_solution(course, "check('first', part='restarts')", "check('first', part='restarts')")
+    check_solution(course, "check('first')", "check('first')")
     assert capsys.readouterr().out.count("Your progress is not being saved") == 1
-    assert "7.5 of 10 points" in overview().text
+    assert "10 of 10 points" in overview().text
 
 
 @pytest.mark.usefixtures("slow")

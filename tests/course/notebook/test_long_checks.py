@@ -8,7 +8,7 @@ import pytest
 from labkit.authoring import failures
 from labkit.catalog import Course, cells, current_course
 from labkit.course import check, load
-from labkit.course.notebook import checking, progress
+from labkit.course.notebook import judging, progress, remembered
 from tests.harness.audit import sampled
 from tests.harness.courses import Notebook, notebook, replace_in
 from tests.harness.pool import workers_at_once
@@ -44,7 +44,7 @@ def interrupt_at(monkeypatch, part_name: str, runs: int) -> None:
         if (part.name, done) == (part_name, runs):
             raise KeyboardInterrupt
 
-    monkeypatch.setattr(checking._ProgressDisplay, "update", update)
+    monkeypatch.setattr(judging._ProgressDisplay, "update", update)
 
 
 @pytest.mark.parametrize("lab_name", sampled(LAB_NAMES, always={"vector-clocks"}))
@@ -77,7 +77,7 @@ def test_workers_never_judge_by_other_checks_than_the_kernel(
     assert (result.counterexample.seed, result.parts[0].runs, result.notes) == (4, 5, ())
     assert 4 in seeds_given
 
-    progress.delete(checking.remembered.LabFailures, "first")
+    progress.delete(remembered.LabFailures, "first")
     replace_in(file, "FAILING_SEED = 4", "FAILING_SEED = 9")
     result = session.run(call)
     assert result.counterexample.seed == 4
