@@ -148,6 +148,7 @@ def test_the_command_gives_the_points_that_submit_has_announced(
     progress.save(progress.TriedChallenge(name="count"))
     progress.save(progress.TriedChallenge(name="of another unit"))
 
+    assert "leaves out your answers to any written" in student.unit("sums").notebook.read_text()
     receipt = submit("week-1").text
     assert "Hand in the file `hand-in/week-1.ipynb`. It should earn 5 of 6 points." in receipt
     assert "The task “two” fails: `two` does not return 2." in receipt

@@ -42,7 +42,8 @@ _HAND_IN_CELL = """\
 **This unit is graded{company}.** {rule}
 
 Save your work, and run the cell below. It says what you have earned, and writes the one file to \
-hand in. That file has {contents}."""
+hand in. That file has {contents}. It leaves out your answers to any written problems, so ask \
+your instructor whether to hand those in separately."""
 _LINE_LENGTH = 100  # as in the rest of the course's code
 
 
