@@ -78,6 +78,7 @@ class PartGrade(msgspec.Struct):
     status: str = ""  # "skipped", one of UNSCORED, or empty
     cause: tuple[str, str] | None = None  # the rule that was violated, and the diagnosis
     charged_by: str = ""  # the part that `seed` belongs to, if it is another one
+    stage: str = ""  # the heading of its stage, if the lab has stages
 
 
 class Grade(msgspec.Struct, kw_only=True):
@@ -93,6 +94,7 @@ class Grade(msgspec.Struct, kw_only=True):
     notes: list[str] = []
     # whether the notebook may hold a better answer than the one that was graded
     ambiguous: bool = False
+    is_untouched: bool = False  # whether its code is still the lab's starter
     ran: bool = False  # whether its cells ran, so that the parts could be judged
     parts: list[PartGrade] = []  # of a lab
     units: list[UnitWork] = []  # of an assignment of units

@@ -100,7 +100,7 @@ def test_a_class_is_graded_and_regraded_after_a_correction(here: Path) -> None:
     said = grade("in.zip", "--roster", "roster.csv")
     assert [*table("status").values()] == ["graded", "graded", "lab error", "unusable", "missing"]
     assert table("late")["2"] == "late" and "S5 (5)" in said
-    assert "to review (5)" in said and "cluster 1: S1 (1); S2 (2); S3 (3)" in said
+    assert "to review (6)" in said and said.count("% of the code in common") == 2
     assert "lab error" in table("review")["3"] and "unusable" in table("review")["4"]
     assert [line[-2:] for line in Path("grades/echo/upload.csv").read_text().splitlines()[2:]] == [
         ",8",

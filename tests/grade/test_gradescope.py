@@ -30,6 +30,7 @@ PART = {
     "passed": True,
     "message": "holds",
     "seed": None,
+    "stage": "",
 }
 GRADE = {
     "version": "0.1.0/5d41402a",

@@ -7,7 +7,9 @@ from labkit.engine.data.tracebacks import describe_failure, stack_in
 from labkit.engine.data.violation import Violation
 from labkit.engine.trace.trace import Event, Trace
 
-__all__ = ["Violation", "no_errors"]
+__all__ = ["NO_EXCEPTIONS", "Violation", "no_errors"]
+
+NO_EXCEPTIONS = "No exceptions"  # the name under which `no_errors` reports a violation
 
 
 def no_errors(trace: Trace) -> Violation | None:
@@ -23,7 +25,7 @@ def no_errors(trace: Trace) -> Violation | None:
                 byzantine |= {event.node, event.peer}
         elif event.node not in byzantine:
             return Violation(
-                property="No exceptions",
+                property=NO_EXCEPTIONS,
                 message=f"{event.node} raised {describe_failure(event.data)}",
                 seq=event.seq,
                 time=event.time,

@@ -140,7 +140,8 @@ def _results_json(score: float, output: str, tests: list[Json], *, graded: bool)
 
 
 def _test_entry(part: Json, lab: str, version: str, number: int) -> Json:
-    test = {"number": str(number), "name": part["title"], "output": ended(part["message"])}
+    name = f"{part['stage']} · {part['title']}" if part["stage"] else part["title"]
+    test = {"number": str(number), "name": name, "output": ended(part["message"])}
     if part["seed"] is not None and not part["passed"]:
         found_in = part.get("charged_by") or part["name"]
         call = f'check("{lab}", part="{found_in}", seed={part["seed"]}, version="{version}")'
@@ -149,7 +150,7 @@ def _test_entry(part: Json, lab: str, version: str, number: int) -> Json:
         )
     test["status"] = "passed" if part["passed"] else "failed"
     if part["points"] is None:
-        return test | {"name": f"{part['title']} (not graded)"}
+        return test | {"name": f"{name} (not graded)"}
     return test | {"score": part["points"], "max_score": part["max"]}
 
 

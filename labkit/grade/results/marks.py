@@ -7,6 +7,7 @@ from pathlib import Path
 
 from labkit.authoring.labs import load
 from labkit.catalog import Course, Lab
+from labkit.check.runs.invariants import NO_EXCEPTIONS
 from labkit.grade.grades import (
     GRADED,
     INFRASTRUCTURE,
@@ -17,15 +18,18 @@ from labkit.grade.grades import (
     FeedbackDetails,
     Grade,
     GradingResult,
+    PartGrade,
     Submission,
     student_label,
 )
 from labkit.grade.results.files import file_name
 from labkit.grade.results.store import ResultStore, read_result
 from labkit.grade.review import similarity
+from labkit.grade.stages import stop_of
 from labkit.grade.submissions.collect import Collection
 from labkit.grade.submissions.roster import Roster
 from labkit.grade.submissions.sheets import number
+from labkit.shared_memory.graph import NO_ERRORS
 
 FEEDBACK = "feedback"  # the folder of the students' pages
 REVIEW_ADVICE = (
@@ -44,7 +48,7 @@ class Mark:
         submission: What the student has handed in, if anything.
         result: The file of its result. The bulky evidence is read from there when it is needed.
         tokens: As in `GradingResult`.
-        cluster: The number, from 1, of the cluster of similar code that this code is in.
+        similar_to: The share of common code with each mark that it is paired with, by label.
         findings: Reasons for review that the verdict does not show. Only staff see them.
         scaled: The score and the maximum as they are uploaded, if the LMS has another maximum.
     """
@@ -56,7 +60,7 @@ class Mark:
     submission: Submission | None = None
     result: Path | None = None
     tokens: str = ""
-    cluster: int | None = None
+    similar_to: dict[str, float] = field(default_factory=dict)
     findings: list[str] = field(default_factory=list)
     scaled: tuple[str, float] | None = None
 
@@ -74,6 +78,20 @@ class Mark:
     def score(self) -> float | None:
         """What the notebook earns, or None if that is not known."""
         return self.verdict.score
+
+    @property
+    def stop(self) -> str:
+        """Where the student has stopped in a lab with stages, as `stop_of` says."""
+        return stop_of(self.verdict)
+
+    @property
+    def telling_parts(self) -> list[PartGrade]:
+        """The parts whose failures show the student's mistakes.
+
+        With stages, these are the parts of the stage at which the student has stopped. Failures in
+        later stages, and those of the starter, mostly show work that was never begun.
+        """
+        return [part for part in self.verdict.parts if part.stage in ("", self.stop)]
 
     @property
     def late(self) -> bool:
@@ -108,6 +126,11 @@ class Mark:
             reasons.append(prefix + verdict.message)
         if verdict.status == NEEDS_REVIEW:
             reasons.append(REVIEW_ADVICE)
+        if _fails_by_exceptions(verdict):
+            reasons.append(
+                "no part passes, and the program raises an exception in most or all of them, so "
+                "one slip may have cost all its points. The feedback page shows the error"
+            )
         if verdict.search_failed:
             reasons.append(
                 "the adversary's points were awarded, but its search broke or reported a failure "
@@ -126,6 +149,17 @@ class Mark:
         if others := self.submission.others:
             reasons.append(f"{self.submission.file} counts, and not {' or '.join(others)}")
         return reasons
+
+
+def _fails_by_exceptions(verdict: Grade) -> bool:
+    """Return whether no part passes, and an exception has ended most of those that were run.
+
+    Most are enough, because a run may violate a rule before it reaches the faulty line.
+    """
+    parts = [part for part in verdict.parts if part.status != "skipped"]
+    rules = [part.cause[0] for part in parts if part.cause]
+    exception_count = sum(rule in (NO_EXCEPTIONS, NO_ERRORS) for rule in rules)
+    return exception_count > len(parts) / 2 and not any(part.passed for part in parts)
 
 
 def marks_of(
@@ -167,15 +201,16 @@ def compare_programs(course: Course, lab: str, marks: Sequence[Mark]) -> similar
     """Compare the programs for a lab, and record on each mark what its code resembles."""
     assignment = course.assignment(lab)
     if not isinstance(assignment, Lab):
-        return similarity.Similarity(clusters=[], references={})
+        return similarity.Similarity(pairs=[], references={})
 
     mark_of = {mark.student: mark for mark in marks}
     similar = similarity.compare(course, assignment, {mark.student: mark.tokens for mark in marks})
     for student, (share, reference) in similar.references.items():
         mark_of[student].findings.append(f"{share:.0%} of the code matches {reference}")
-    for cluster_number, cluster in enumerate(similar.clusters, 1):
-        for student in cluster.students:
-            mark_of[student].cluster = cluster_number
+    for pair in similar.pairs:
+        first, second = (mark_of[student] for student in pair.students)
+        first.similar_to[second.label] = pair.share
+        second.similar_to[first.label] = pair.share
     return similar
 
 

@@ -21,6 +21,7 @@ from labkit.grade.grades import PartGrade
 from labkit.grade.results.anonymous import anonymous_run
 from labkit.grade.results.marks import Mark
 from labkit.grade.results.pages import render, titles_of_tasks
+from labkit.grade.stages import FINISHED, UNTOUCHED, count_stops
 from labkit.view import Replay
 
 # With fewer hand-ins behind a figure, the class could tell whose they are.
@@ -53,7 +54,7 @@ class Poll:
 
 @dataclass(frozen=True, kw_only=True)
 class Progress:
-    """How far the class has come in a unit's tasks, or in a lab's parts.
+    """How far the class has come in a unit's tasks, or in the parts of a lab without stages.
 
     Attributes:
         title: The unit's name, or "" for a lab.
@@ -69,11 +70,15 @@ class Progress:
 
 @dataclass(frozen=True, kw_only=True)
 class Failure:
-    """A rule that many programs violate, with the page of a replay if a run is stored."""
+    """A rule that many programs violate, with the page of a replay if a run is stored.
+
+    `part` is the title of the part in which most violate it first, and `stage` is that part's.
+    """
 
     rule: str
     count: int
     part: str
+    stage: str
     statement: str = ""
     message: str = ""
     hint: str = ""
@@ -84,9 +89,11 @@ def overview_page(course: Course, lab: str, marks: Sequence[Mark]) -> str:
     """Render the slides about one assignment."""
     assignment = course.assignment(lab)
     hand_ins = [mark for mark in marks if mark.score is not None]
+    is_shown = len(hand_ins) >= MIN_HAND_INS
+    stops = count_stops([mark.verdict for mark in hand_ins]) if is_shown else {}
     if isinstance(assignment, Lab):
         polls = []
-        progress = [_progress("", [_part_states(mark) for mark in hand_ins])]
+        progress = [] if stops else [_progress("", [_part_states(mark) for mark in hand_ins])]
         identities = [text for mark in marks for text in (mark.student, mark.name)]
         failures = _failures(course, assignment, hand_ins, identities)
     else:
@@ -102,8 +109,10 @@ def overview_page(course: Course, lab: str, marks: Sequence[Mark]) -> str:
         title=course.title,
         lab=load(lab).title if isinstance(assignment, Lab) else lab,
         total=len(hand_ins),
-        is_shown=len(hand_ins) >= MIN_HAND_INS,
+        is_shown=is_shown,
         polls=polls,
+        stops=stops,
+        hardest_stages=_hardest_stages(stops),
         progresses=[figure for figure in progress if figure.rows],
         failures=failures,
     )
@@ -136,7 +145,13 @@ def _polls(works: Sequence[UnitWork]) -> list[Poll]:
     return sorted(polls, key=lambda poll: -poll.wrong_share)[:MAX_PREDICTIONS]
 
 
-# --- Tasks and parts
+# --- Stages, tasks and parts
+
+
+def _hardest_stages(stops: Mapping[str, int]) -> list[str]:
+    """Return the stages at which the most students have stopped. There are several in a tie."""
+    counts = {stop: count for stop, count in stops.items() if stop not in (UNTOUCHED, FINISHED)}
+    return [stage for stage, count in counts.items() if 0 < count == max(counts.values())]
 
 
 def _task_states(
@@ -181,7 +196,7 @@ def _failures(
     # For each rule and student, the first part that failed by it.
     violators: dict[str, dict[str, PartGrade]] = defaultdict(dict)
     for mark in hand_ins:
-        for part in mark.verdict.parts:
+        for part in mark.telling_parts:
             if part.cause is not None:
                 rule, _ = part.cause
                 violators[rule].setdefault(mark.student, part)
@@ -191,9 +206,9 @@ def _failures(
         count = len(violators[rule])
         if count < MIN_HAND_INS:
             break
-        part_titles = Counter(part.title for part in violators[rule].values())
-        [(commonest_title, _)] = part_titles.most_common(1)
-        failure = Failure(rule=rule, count=count, part=commonest_title)
+        places = Counter((part.title, part.stage) for part in violators[rule].values())
+        [((title, stage), _)] = places.most_common(1)
+        failure = Failure(rule=rule, count=count, part=title, stage=stage)
         # One student's malformed data must not stop the other pages.
         with suppress(LabkitError, LookupError, RecursionError, TypeError, ValueError):
             if example := _example(hand_ins, violators[rule]):

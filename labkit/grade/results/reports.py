@@ -93,8 +93,8 @@ def _json_row(mark: Mark) -> dict[str, Any]:
     """Return a mark's entry in `grades.json`."""
     submission = mark.submission
     review = mark.review
-    if mark.cluster:
-        review.append(f"similar code, cluster {mark.cluster}")
+    for label, share in mark.similar_to.items():
+        review.append(f"{share:.0%} of the code in common with {label}")
     return {
         "student": mark.student,
         "name": mark.name,

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from labkit.authoring.labs import load
 from labkit.authoring.variants import read_variants
 from labkit.catalog import Course, CourseError, Lab, cells
 
@@ -28,10 +29,15 @@ K = 25  # the length of a k-gram, in characters of tokenized code; copydetect's 
 # Two programs are listed if at least this share of fingerprints is common. The stock course's
 # correct programs have at most 0.4 of theirs in common with a reference protocol.
 MIN_SHARE = 0.5
+# In a lab with stages, honest answers follow the same hints. They were seen to share up to 0.7 with
+# each other, and about as much with the course's answer.
+MIN_SHARE_WITH_STAGES = 0.8
 # Padding lowers a copy's own share, so containing most of the original counts too. But an honest
 # answer may contain most of a tiny one, so this many fingerprints (about 30 lines) must be common.
 MIN_PASTED_FINGERPRINTS = 400
 MIN_FINGERPRINTS = 60  # Programs with fewer are alike by chance, and are not compared.
+# The first stages ask for a few lines each, which many students write in the same way.
+MIN_FINGERPRINTS_WITH_STAGES = 300
 # The protocols contain every common idiom, so a program needs more to be compared with them.
 MIN_FINGERPRINTS_FOR_PROTOCOLS = 200
 MAX_LENGTH = 50_000  # how many characters of a program are compared
@@ -40,15 +46,10 @@ BLOCK_SIZE = 2048  # fingerprints in one matrix product, which bounds the memory
 
 
 @dataclass(frozen=True)
-class SimilarPrograms:
-    """A cluster of programs, each of which is similar to at least one other.
+class SimilarPair:
+    """The authors of two similar programs, and the share of the code that is common to both."""
 
-    Attributes:
-        students: The programs' authors, beginning with the two whose programs are closest.
-        share: How much those two have in common.
-    """
-
-    students: list[str]
+    students: tuple[str, str]
     share: float
 
 
@@ -57,12 +58,12 @@ class Similarity:
     """The result of comparing the programs of one lab.
 
     Attributes:
-        clusters: The clusters of similar programs, most similar first.
+        pairs: The pairs of similar programs, most similar first.
         references: For each student whose program is close to one of the course's answers
             or to a reference protocol, the share and the name of the closest.
     """
 
-    clusters: list[SimilarPrograms]
+    pairs: list[SimilarPair]
     references: dict[str, tuple[float, str]]
 
 
@@ -121,6 +122,9 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
     Programs without a function are not compared: they are plain data, and without their strings,
     independent answers look the same.
     """
+    has_stages = bool(load(lab.name).stages)
+    min_share = MIN_SHARE_WITH_STAGES if has_stages else MIN_SHARE
+    min_fingerprints = MIN_FINGERPRINTS_WITH_STAGES if has_stages else MIN_FINGERPRINTS
     handed_out_fingerprints = _handed_out_fingerprints(course, lab)
     fingerprints = {}
     for student, text in programs.items():
@@ -130,7 +134,7 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
                 fingerprints[student] = own_fingerprints
 
     if not fingerprints:
-        return Similarity(clusters=[], references={})
+        return Similarity(pairs=[], references={})
 
     revealing_code = _revealing_code(course, lab)
     answers = {
@@ -140,39 +144,42 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
     references = {}
     for student, own_fingerprints in fingerprints.items():
         originals = answers
+        if len(own_fingerprints) < min_fingerprints:
+            originals = {name: answers[name] for name in revealing_code}
+        matches = _matches(own_fingerprints, originals, min_share)
         if len(own_fingerprints) >= MIN_FINGERPRINTS_FOR_PROTOCOLS:
-            originals = answers | _protocol_fingerprints()
-        if closest := _closest_original(own_fingerprints, originals):
-            references[student] = closest
+            matches += _matches(own_fingerprints, _protocol_fingerprints(), MIN_SHARE)
+        if matches:
+            # Among nearly equal shares the first wins, which is the main reference answer.
+            references[student] = max(matches, key=lambda match: round(match[0], 2))
 
     revealed = {fingerprint for name in revealing_code for fingerprint in answers[name]}
     unrevealed = {
         student: own_fingerprints - revealed
         for student, own_fingerprints in fingerprints.items()
-        if len(own_fingerprints - revealed) >= MIN_FINGERPRINTS
+        if len(own_fingerprints - revealed) >= min_fingerprints
     }
-    clusters = _clusters(unrevealed) if unrevealed else ()
+    pairs = _closest_pairs(unrevealed, min_share) if unrevealed else ()
 
-    def position(cluster: SimilarPrograms) -> tuple[bool, float]:
+    def position(pair: SimilarPair) -> tuple[bool, float]:
         # Copies of a public answer resemble each other, too, which is no news.
-        return all(student in references for student in cluster.students), -cluster.share
+        return all(student in references for student in pair.students), -pair.share
 
-    return Similarity(clusters=sorted(clusters, key=position), references=references)
+    return Similarity(pairs=sorted(pairs, key=position), references=references)
 
 
-def _closest_original(
-    program: set[int], originals: Mapping[str, set[int]]
-) -> tuple[float, str] | None:
-    """Return the share of a program that matches an original, and its name, if any is close."""
+def _matches(
+    program: set[int], originals: Mapping[str, set[int]], min_share: float
+) -> list[tuple[float, str]]:
+    """Return, for each original that is close, the program's matching share and its name."""
     matches = []
     for name, original in originals.items():
         common_count = len(program & original)
         share = common_count / len(program)
-        is_pasted = common_count >= max(MIN_PASTED_FINGERPRINTS, MIN_SHARE * len(original))
-        if share >= MIN_SHARE or is_pasted:
+        is_pasted = common_count >= max(MIN_PASTED_FINGERPRINTS, min_share * len(original))
+        if share >= min_share or is_pasted:
             matches.append((share, name))
-    # Among nearly equal shares the first wins, which is the main reference answer.
-    return max(matches, key=lambda match: round(match[0], 2), default=None)
+    return matches
 
 
 @functools.cache
@@ -224,29 +231,25 @@ def _reference_answers(lab: Lab) -> dict[str, str]:
     return answers
 
 
-def _clusters(fingerprints: Mapping[str, set[int]]) -> Iterator[SimilarPrograms]:
-    """Yield the connected components of the graph whose edges join similar programs."""
+def _closest_pairs(fingerprints: Mapping[str, set[int]], min_share: float) -> Iterator[SimilarPair]:
+    """Yield the pairs of similar programs, except those that closer pairs connect already.
+
+    Thirty copies of one answer would otherwise make 435 pairs. This is Kruskal's algorithm, so they
+    make 29, and each program still occurs with the one that is closest to it.
+    """
     import numpy as np
     from networkx.utils import UnionFind
 
     students = list(fingerprints)
     shares = _pairwise_shares(fingerprints)
-    components = UnionFind()
-    for index, row in enumerate(shares):
-        components.union(index, *np.flatnonzero(row >= MIN_SHARE).tolist())
-
-    highest_shares = shares.max(axis=1)
-    for component in components.to_sets():
-        if len(component) == 1:
-            continue
-        indexes = sorted(component)
-        first = max(indexes, key=lambda index: highest_shares[index])
-        second = int(shares[first].argmax())
-        others = [index for index in indexes if index not in (first, second)]
-        yield SimilarPrograms(
-            students=[students[index] for index in (first, second, *others)],
-            share=float(shares[first, second]),
-        )
+    similar_indexes = np.argwhere(shares >= min_share).tolist()
+    connected = UnionFind()
+    for first, second in sorted(similar_indexes, key=lambda pair: -shares[pair[0], pair[1]]):
+        if connected[first] != connected[second]:
+            connected.union(first, second)
+            yield SimilarPair(
+                students=(students[first], students[second]), share=float(shares[first, second])
+            )
 
 
 def _pairwise_shares(fingerprints: Mapping[str, set[int]]) -> "NDArray[float32]":
@@ -281,7 +284,7 @@ def _pairwise_shares(fingerprints: Mapping[str, set[int]]) -> "NDArray[float32]"
         common_counts += block @ block.T
 
     # The share is that of the shorter program, so that padding hides no copy. But a barely started
-    # answer is contained in many others, and would join them all into one cluster.
+    # answer is contained in many others, and would be paired with them all.
     sizes = np.where(
         common_counts >= MIN_PASTED_FINGERPRINTS,
         np.minimum.outer(fingerprint_counts, fingerprint_counts),

@@ -18,6 +18,7 @@ from labkit.grade.sandboxing.sandbox import probe
 from tests.grade import echo
 from tests.harness.references import reference_source
 from tests.harness.suites import lab_suite
+from tests.labs.test_stages import program_after
 
 
 @pytest.mark.parametrize(
@@ -83,7 +84,7 @@ def test_a_pasted_reference_protocol_is_found_even_if_it_is_padded() -> None:
 
 
 @pytest.mark.usefixtures("slow")
-def test_copiers_form_clusters(tmp_path: Path) -> None:
+def test_each_copier_is_in_a_pair_but_not_with_every_other(tmp_path: Path) -> None:
     originals = [
         similarity.tokens([lab_suite(lab).solution]) for lab in ("shards", "gossip", "bully")
     ]
@@ -92,10 +93,36 @@ def test_copiers_form_clusters(tmp_path: Path) -> None:
         for number in range(9)
     }
     marks = echo.report(tmp_path, "rpc", results)
-    assert [mark.cluster for mark in marks] == [1, 1, 1, 1, 2, 2, 2, 2, None]
+    assert [len(mark.similar_to) for mark in marks] == [3, 1, 1, 1, 3, 1, 1, 1, 0]
     assert {mark.score for mark in marks} == {5}
-    overview = (tmp_path / "review.html").read_text()
-    assert overview.count("Similar code, cluster") == 2 and "cluster 1: 4 submissions" in overview
+    assert (tmp_path / "review.html").read_text().count("100% of the code in common") == 6
+    assert "100% of the code in common with s0" in (tmp_path / "grades.csv").read_text()
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(("lab", "pair_count"), [("rpc", 1), ("bully", 2)])
+def test_stages_excuse_a_common_core_but_not_a_copy(lab: str, pair_count: int) -> None:
+    core, one_rest, other_rest = (
+        similarity.tokens([lab_suite(name).solution]) for name in ("shards", "gossip", "cache")
+    )
+    original = core[:2000] + one_rest[:900]
+    programs = {"ann": original, "copier": original, "honest": core[:2000] + other_rest[:900]}
+    copy, *others = similarity.compare(current_course(), current_course().lab(lab), programs).pairs
+    assert (copy.students, copy.share) == (("ann", "copier"), 1)
+    assert len(others) == pair_count - 1
+    assert all(0.5 < pair.share < 0.8 for pair in others)
+
+
+@pytest.mark.usefixtures("slow")
+def test_following_the_hints_is_not_listed() -> None:
+    course = current_course()
+    programs = {
+        "ann": similarity.tokens([program_after("rpc", 1)]),
+        "bob": similarity.tokens([program_after("rpc", 1)]),
+        "cy": similarity.tokens([program_after("rpc", 5)]),
+    }
+    result = similarity.compare(course, course.lab("rpc"), programs)
+    assert not result.pairs and not result.references
 
 
 @pytest.mark.usefixtures("slow")
@@ -105,7 +132,7 @@ def test_a_short_common_beginning_does_not_join_unrelated_programs() -> None:
     programs = {"barely started": beginning}
     for lab in ("shards", "gossip"):
         programs[lab] = beginning + similarity.tokens([lab_suite(lab).solution])
-    assert not similarity.compare(course, course.lab("rpc"), programs).clusters
+    assert not similarity.compare(course, course.lab("rpc"), programs).pairs
 
 
 @pytest.mark.usefixtures("slow")
@@ -117,7 +144,7 @@ def test_students_who_pasted_revealing_code_are_not_shown_as_copying_each_other(
     copied = similarity.tokens([lab_suite("rpc").solution])
     programs = {"ann": pasted, "bob": pasted, "cy": copied, "di": copied}
     result = similarity.compare(course, course.lab("rpc"), programs)
-    assert [set(cluster.students) for cluster in result.clusters] == [{"cy", "di"}]
+    assert [pair.students for pair in result.pairs] == [("cy", "di")]
     assert result.references["ann"][1].startswith("the given code of")
 
 
