@@ -5,13 +5,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
-from labkit.authoring.exercise import Exercise
-from labkit.authoring.parts import Adversary
+from labkit.authoring.exercise import ADVERSARY_HEADING, OTHER_PARTS_HEADING, Exercise
 from labkit.grade.grades import Grade, PartGrade
 
-# The parts that follow a lab's numbered stages are shown as further stages.
-OTHER_PARTS = "The other parts"
-ADVERSARY = "The adversary"
 # Where a student can be, besides a stage.
 UNTOUCHED = "Starter unchanged"
 FINISHED = "Finished"
@@ -19,15 +15,7 @@ FINISHED = "Finished"
 
 def headings_by_part(exercise: Exercise) -> dict[str, str]:
     """Return the heading of each part's stage by the part's name, or {} if there are no stages."""
-    if not exercise.stages:
-        return {}
-    headings = {
-        part.name: ADVERSARY if isinstance(part, Adversary) else OTHER_PARTS
-        for part in exercise.parts
-    }
-    for heading, names in zip(exercise.stage_headings, exercise.stages.values(), strict=True):
-        headings |= dict.fromkeys(names, heading)
-    return headings
+    return {name: heading for heading, names in exercise.track.items() for name in names}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -40,7 +28,7 @@ class StageGrade:
     @property
     def is_numbered(self) -> bool:
         """Whether it is one of the stages that the lab declares."""
-        return self.heading not in (OTHER_PARTS, ADVERSARY)
+        return self.heading not in (OTHER_PARTS_HEADING, ADVERSARY_HEADING)
 
     @property
     def passed(self) -> bool:

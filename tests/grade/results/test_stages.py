@@ -9,6 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from labkit.authoring.exercise import ADVERSARY_HEADING, OTHER_PARTS_HEADING
 from labkit.catalog import cells
 from labkit.grade.grades import Grade, GradingResult, Job, PartGrade
 from labkit.grade.gradescope import autograder
@@ -16,9 +17,7 @@ from labkit.grade.judging.grader import grade, graded_program, is_untouched
 from labkit.grade.results.marks import Mark
 from labkit.grade.sandboxing.sandbox import probe
 from labkit.grade.stages import (
-    ADVERSARY,
     FINISHED,
-    OTHER_PARTS,
     UNTOUCHED,
     count_stops,
     headings_by_part,
@@ -43,7 +42,7 @@ OUTCOMES = {
 def verdict_with(outcomes: str, *, is_starter: bool = False) -> Grade:
     """Return a grade with two parts in the first stage, one in the second, and the adversary."""
     parts = []
-    stages = (FIRST, FIRST, SECOND, ADVERSARY)
+    stages = (FIRST, FIRST, SECOND, ADVERSARY_HEADING)
     for number, (stage, outcome) in enumerate(zip(stages, outcomes.split(), strict=True)):
         fields = {"points": 0, "max": 1, "passed": False, "message": outcome} | OUTCOMES[outcome]
         parts.append(PartGrade(f"part{number}", f"Part {number}", stage=stage, **fields))
@@ -70,7 +69,7 @@ def notebook_with(lab: str, solution: str) -> dict:
     ("outcomes", "stop"),
     [
         ("passes passes passes passes", FINISHED),
-        ("passes passes passes fails", ADVERSARY),
+        ("passes passes passes fails", ADVERSARY_HEADING),
         ("passes passes fails skipped", SECOND),
         ("passes fails passes skipped", FIRST),
         ("passes passes charged passes", SECOND),
@@ -81,14 +80,14 @@ def test_a_student_stops_at_the_first_stage_that_does_not_pass(outcomes: str, st
     verdict = verdict_with(outcomes)
     assert stop_of(verdict) == stop
     counts = count_stops([verdict])
-    assert list(counts) == [UNTOUCHED, FIRST, SECOND, ADVERSARY, FINISHED]
+    assert list(counts) == [UNTOUCHED, FIRST, SECOND, ADVERSARY_HEADING, FINISHED]
     assert sum(counts.values()) == (1 if stop else 0)
 
 
 def test_parts_outside_the_stages_follow_them() -> None:
     exercise = lab_suite("rpc").exercise
     headings = headings_by_part(replace(exercise, stages={"a loss": ("store",)}))
-    assert list(dict.fromkeys(headings.values())) == [FIRST, OTHER_PARTS, ADVERSARY]
+    assert list(dict.fromkeys(headings.values())) == [FIRST, OTHER_PARTS_HEADING]
     assert not headings_by_part(replace(exercise, stages={}))
 
 
@@ -117,15 +116,15 @@ def test_the_class_is_shown_where_it_stopped_and_the_failures_there(tmp_path: Pa
     results = {f"zq{number}": GradingResult(each) for number, each in enumerate(verdicts)}
     marks = echo.report(tmp_path, "rpc", results, name="Zqname")
 
-    counts = f"{UNTOUCHED} 6 {FIRST} 5 {SECOND} 0 {ADVERSARY} 0 {FINISHED} 1"
+    counts = f"{UNTOUCHED} 6 {FIRST} 5 {SECOND} 0 {ADVERSARY_HEADING} 0 {FINISHED} 1"
     overview = text_of(tmp_path / "overview.html")
     assert counts in overview and counts in text_of(tmp_path / "review.html")
     assert "5 of 12 programs" in overview and "Agreement" in overview
     assert "Progress" not in overview + text_of(tmp_path / "review.html")
     assert "zq" not in overview.lower()
     assert "only the starter's code" in text_of(tmp_path / marks[0].page)
-    assert f"✓ 1 ✓ 2 ✓ {ADVERSARY}" in text_of(tmp_path / marks[-2].page)
-    assert f"○ 1 ✓ 2 ✓ {ADVERSARY}" in text_of(tmp_path / marks[-1].page)
+    assert f"✓ 1 ✓ 2 ✓ {ADVERSARY_HEADING}" in text_of(tmp_path / marks[-2].page)
+    assert f"○ 1 ✓ 2 ✓ {ADVERSARY_HEADING}" in text_of(tmp_path / marks[-1].page)
 
     echo.report(tmp_path, "rpc", dict(list(results.items())[:4]))
     assert FIRST not in text_of(tmp_path / "overview.html")
@@ -150,7 +149,7 @@ def test_all_feedback_on_a_real_program_names_the_stages() -> None:
     result = grade(Job("rpc", notebook_with("rpc", broken), "secret", runs=1), probe())
     verdict, page = echo.with_page(result, "rpc")
     headings = lab_suite("rpc").exercise.stage_headings
-    assert re.findall(r'<h2 class="stage"[^>]*>([^<]+)', page) == [*headings, ADVERSARY]
+    assert re.findall(r'<h2 class="stage"[^>]*>([^<]+)', page) == [*headings, ADVERSARY_HEADING]
 
     results = autograder.results(msgspec.to_builtins(verdict) | {"exercise": "rpc"}, [])
     assert f"first in “{headings[0]}”" in results["output"]
