@@ -45,6 +45,22 @@ def _cause_of(step: Step) -> str:
     return f"its timer {step.timer}".strip()
 
 
+def _explain_lagging_voter(vote: Envelope) -> Cause | None:
+    """Detect that a `Vote` has a lower term than the request that it answers."""
+    step = vote.step
+    request = step.message if step else None
+    if step is None or request is None or request.kind != "RequestVote":
+        return None
+    if request.sender != vote.receiver or vote["term"] >= request["term"]:
+        return None
+    hint = (
+        f"{vote.sender} answered {request.sender}'s request for term {request['term']} with a Vote "
+        f"of term {vote['term']}. Does a voter enter the higher term before it answers?"
+    )
+    fact = cite(step, f"{describe_step(step)}, and answers in term {vote['term']}")
+    return Cause("voter-keeps-term", hint, [fact])
+
+
 def double_vote(past: Past, first_vote: Step, candidate: str) -> Cause:
     """Explain why a server voted again after voting for `candidate` in the step `first_vote`."""
     node = first_vote.node
@@ -107,9 +123,15 @@ def miscounted(past: Past, step: Step, vote_count: int, server_count: int) -> Ca
         vote.sender for vote in replies if vote["granted"] and vote["term"] == term
     )
 
+    for vote in replies:
+        if vote["granted"] and (cause := _explain_lagging_voter(vote)):
+            return cause
+
     message = step.message
     if message is not None and message.kind == "Vote":
         occasion = "It became the leader on receiving"
+        if step.before["role"] == "follower":
+            occasion = "It was a follower, and became the leader on receiving"
         if not message["granted"]:
             hint = (
                 f"{occasion} {message.sender}'s refusal. Does it count only the votes that are "
@@ -220,12 +242,15 @@ def no_leader(past: Past, majority: list[str], since: float) -> Cause:
     if victories:
         return _explain_lost_leader(past, victories[-1], steps)
 
+    if cause := _explain_lagging_voters(past):
+        return cause
+
     requests = [sent for step in steps for sent in step.sent if sent.kind == "RequestVote"]
     if not requests:
-        hint = (
-            "No server has asked for votes in that time. What happens when an election timer "
-            "expires?"
-        )
+        question = "What happens when an election timer expires?"
+        if all(past.state[node]["role"] == "candidate" for node in majority):
+            question = "All of them are candidates. If nobody wins, what starts the next election?"
+        hint = f"No server has asked for votes in that time. {question}"
         facts = [
             fact
             for node in majority
@@ -233,6 +258,15 @@ def no_leader(past: Past, majority: list[str], since: float) -> Cause:
         ]
         return Cause("no-election", hint, facts)
     return _explain_failed_elections(past, majority, requests, since)
+
+
+def _explain_lagging_voters(past: Past) -> Cause | None:
+    """Explain failed elections by a vote that was granted in a lower term than was asked for."""
+    for vote in past.sent():
+        is_granted = vote.kind == "Vote" and vote["granted"]
+        if is_granted and (cause := _explain_lagging_voter(vote)):
+            return cause
+    return None
 
 
 def _explain_lost_leader(past: Past, victory: Step, steps: list[Step]) -> Cause:

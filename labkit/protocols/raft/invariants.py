@@ -63,6 +63,24 @@ def _vote_arrivals(past: Past, candidate: str, term: Any) -> list[Step]:
     ]
 
 
+def _has_stood(past: Past, node: str, term: Any) -> bool:
+    """Return whether a server has become a candidate in a term, or has asked for votes in it."""
+    for step in reversed(past.steps(node)):
+        if step.changed.get("role") == "candidate" and step.after["term"] == term:
+            return True
+        if any(_is_of_term(sent, "RequestVote", term) for sent in step.sent):
+            return True
+    return False
+
+
+def _has_own_vote(past: Past, leader: str, term: Any) -> bool:
+    """Return whether a leader has stood in its term, or has at least voted for nobody else."""
+    if _has_stood(past, leader, term):
+        return True
+    replies = [sent for sent in past.sent(leader) if _is_of_term(sent, "Vote", term)]
+    return not any(reply.fields.get("granted") for reply in replies)
+
+
 def _cite_victory(step: Step) -> Evidence:
     text = f"{step.node} is the leader of term {step.after['term']} from here on"
     return cite(step, text, attribute="role")
@@ -127,8 +145,9 @@ def _votes_for_another(past: Past, vote: Envelope) -> Violation | None:
 
 @one_vote_per_term.on_change("role")
 def _votes_for_itself(past: Past, step: Step) -> Violation | None:
-    # A server sends no message when it votes for itself, but every leader has done so.
-    if step.after["role"] != "leader":
+    # A server sends no message when it votes for itself, but a candidate that wins has done so. A
+    # leader that never stood in its term has not, and is left to the rule on majorities.
+    if step.after["role"] != "leader" or not _has_stood(past, step.node, step.after["term"]):
         return None
     return _record_vote(past, step, step.after["term"], step.node)
 
@@ -172,14 +191,21 @@ def _lacks_majority_of_members(past: Past, step: Step) -> Violation | None:
 def _lacks_majority(past: Past, step: Step, group: Sequence[str]) -> Violation | None:
     node = step.node
     term = step.after["term"]
-    voters = [member for member in group if member == node or member in past.memory[node, term]]
-    if step.after["role"] != "leader" or 2 * len(voters) > len(group):
+    if step.after["role"] != "leader":
         return None
+    supporters = set(past.memory[node, term])
+    if _has_own_vote(past, node, term):
+        supporters.add(node)
+    voters = [member for member in group if member in supporters]
+    if 2 * len(voters) > len(group):
+        return None
+
     cause = miscounted(past, step, len(voters), len(group))
-    text = (
-        f"{node} is the leader of term {term} with only {len(voters)} of {len(group)} votes "
-        f"({', '.join(voters)})"
-    )
+    text = f"{node} is the leader of term {term} with "
+    if voters:
+        text += f"only {len(voters)} of {len(group)} votes ({', '.join(voters)})"
+    else:
+        text += "no vote of that term, not even its own"
     votes = [cite(arrival, describe_step(arrival)) for arrival in _vote_arrivals(past, node, term)]
     return cause.violation(text, [node], [_cite_victory(step), *cause.evidence, *votes])
 
