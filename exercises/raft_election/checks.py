@@ -46,6 +46,8 @@ ELECTION_TIME = 3.0
 # The same if chance keeps splitting the vote. With timeouts of 250 to 300 ms, a bare majority needs
 # more than ELECTION_TIME once in 300 elections, and more than this about once in 100 million.
 UNLUCKY_ELECTION_TIME = 3 * ELECTION_TIME
+# Seconds after which every server's first election timeout has expired, and no second one has.
+LONGEST_TIMEOUT = 0.3
 # Seconds for which a scenario watches a leader: three times the longest usual election timeout.
 WATCH_TIME = 0.9
 # Seconds of silence after which a deposed leader must have started an election.
@@ -264,22 +266,31 @@ def _reached_by_leader(s: Scenario) -> list[str]:
     return [server for server in s.nodes() if leader is None or s.connected(leader, server)]
 
 
-def _maybe_crash_first_server(s: Scenario) -> None:
-    """Crash n1 in half of the runs, so that an election can rely neither on it nor on all votes."""
-    if s.draw(is_one_down=(False, True)):
-        s.crash(s.nodes()[0])
-
-
 def first_election(s: Scenario) -> None:
-    """The servers elect a leader. The run ends before anybody could depose it."""
-    _maybe_crash_first_server(s)
+    """The servers elect a leader. The run ends before anybody could depose it.
+
+    In half of the runs n1 is down, so that an election can rely neither on it nor on all votes. In
+    half, the first vote is split, because no request arrives until every server is a candidate.
+    """
+    is_one_down, is_vote_split = s.draw(is_one_down=(False, True), is_vote_split=(False, True))
+    if is_one_down:
+        s.crash(s.nodes()[0])
+    if is_vote_split:
+        s.cluster.link(clog=True)
+        s.wait(LONGEST_TIMEOUT)
+        s.cluster.link(clog=False)
     _wait_for_successor(s, old_leader=None)
 
 
 def heartbeats(s: Scenario) -> None:
-    """The servers elect a leader, and keep it."""
-    _maybe_crash_first_server(s)
+    """The servers elect a leader, and keep it until it crashes.
+
+    Without the crash, followers could pass by stopping their election timers for good.
+    """
     settle(s, watch=ELECTION_TIME)
+    leader = s.leader()
+    s.crash(leader)
+    _wait_for_successor(s, leader)
 
 
 def quiet(s: Scenario) -> None:
@@ -326,14 +337,7 @@ def minority(s: Scenario) -> None:
     s.isolate(old_leader)
     new_leader = _wait_for_successor(s, old_leader)
     if old_leader:
-        s.cluster.partition(s.others(old_leader), s.others(new_leader))
-        s.wait_until(
-            lambda: s.state(old_leader)["role"] != "leader",
-            STEP_DOWN_TIME,
-            expecting="the old leader steps down",
-            hint=f"{old_leader} cannot reach the new leader, but it reaches the other servers",
-            waiting=[old_leader],
-        )
+        _reconnect_to_followers(s, old_leader, new_leader)
         s.isolate(old_leader)
         s.wait(MAX_SILENCE + 0.1)
     if s.draw(has_long_outage=(False, True)):
@@ -343,6 +347,35 @@ def minority(s: Scenario) -> None:
         _wait_for_successor(s, new_leader)
     s.repair()
     settle(s)
+
+
+def _reconnect_to_followers(s: Scenario, old_leader: str, new_leader: str) -> None:
+    """Let an old leader reach every server but its successor, and wait until it steps down."""
+    s.cluster.partition(s.others(old_leader), s.others(new_leader))
+    s.wait_until(
+        lambda: s.state(old_leader)["role"] != "leader",
+        STEP_DOWN_TIME,
+        expecting="the old leader steps down",
+        hint=f"{old_leader} cannot reach the new leader, but it reaches the other servers",
+        waiting=[old_leader],
+    )
+
+
+def _depose_by_reply(s: Scenario) -> str:
+    """Cut the leader off, let it learn of its successor's term from a follower, and return it."""
+    settle(s, watch=LONGEST_TIMEOUT)
+    old_leader = _wait_for_successor(s, old_leader=None)
+    s.isolate(old_leader)
+    new_leader = _wait_for_successor(s, old_leader)
+    _reconnect_to_followers(s, old_leader, new_leader)
+    return old_leader
+
+
+def old_leaders(s: Scenario) -> None:
+    """An old leader returns once, which makes for a short counterexample, and then many do."""
+    _depose_by_reply(s)
+    s.repair()
+    minority(s)
 
 
 def _wait_for_successor(s: Scenario, old_leader: str | None) -> str:
@@ -457,11 +490,42 @@ def own_vote(s: Scenario) -> None:
         s.repair()
 
 
+def terms_without_votes(s: Scenario) -> None:
+    """Servers restart in terms in which they have not voted, so that no vote has saved the term.
+
+    They have learned of the term from a heartbeat, from a refused vote, or from a follower's reply.
+    """
+    _restart_after_absence(s, reaches_leader=True)
+    _restart_after_absence(s, reaches_leader=False)
+    s.restart(_depose_by_reply(s))
+    s.repair()
+
+
+def _restart_after_absence(s: Scenario, reaches_leader: bool) -> None:
+    """Let a server miss two elections, and restart it as soon as it is in the leader's term."""
+    absent = _wait_for_successor(s, old_leader=None)
+    s.crash(absent)
+    # After only one election, the server would reach the leader's term by standing itself.
+    s.restart(_wait_for_successor(s, absent))
+    leader = _wait_for_successor(s, absent)
+    if not reaches_leader:
+        s.cluster.partition(s.others(absent), s.others(leader))
+    s.restart(absent)
+    s.wait_until(
+        lambda: s.state(absent)["term"] == s.state(leader)["term"],
+        MAX_SILENCE,
+        may_time_out="a pre-vote need not tell it the term",
+    )
+    s.restart(absent)
+    s.repair()
+
+
 def memory(s: Scenario) -> None:
-    """A leader restarts. Then voters restart, in one of two scenarios, chosen by the seed."""
+    """A leader restarts, then voters do, in one of two scenarios, and then other servers do."""
     own_vote(s)
     scenario = s.draw(scenario=(late_requests, second_votes))
     scenario(s)
+    terms_without_votes(s)
 
 
 def echoes(s: Scenario) -> None:
@@ -531,26 +595,28 @@ exercise = Exercise(
     parts=(
         Part(
             "votes",
-            "A candidate leads only with the votes of a majority",
-            points=0.5,
+            "A candidate leads only with the votes of a majority, also after a split vote",
+            points=2.5,
             scenario=first_election,
             rules=RULES,
             size=(3, 4, 5),
-            runs=12,
+            runs=24,
         ),
         Part(
             "heartbeats",
-            "A leader stays in office while it works",
-            points=0.5,
+            "A leader stays in office while it works, and no longer",
+            points=1,
             scenario=heartbeats,
             rules=RULES,
+            size=(3, 5),  # three servers make for a short counterexample
         ),
         Part(
             "minority",
             "A minority elects no leader, and an old leader steps down",
-            points=1.5,
-            scenario=minority,
+            points=1,
+            scenario=old_leaders,
             rules=RULES,
+            runs=10,  # a backoff without a limit shows in only one run of four
         ),
         Part(
             "quiet",
@@ -564,15 +630,22 @@ exercise = Exercise(
         Part(
             "succession",
             "When the leader crashes, the others elect another",
-            points=1,
+            points=0.5,
             scenario=successions,
             rules=RULES,
         ),
-        Part("memory", "A vote survives a crash", points=1.5, scenario=memory, rules=RULES, runs=8),
+        Part(
+            "memory",
+            "The term and the vote survive a crash",
+            points=1,
+            scenario=memory,
+            rules=RULES,
+            runs=8,
+        ),
         Part(
             "echoes",
             "Duplicated and late votes do not count",
-            points=1.5,
+            points=0.5,
             scenario=echoes,
             rules=RULES,
             runs=8,

@@ -9,7 +9,7 @@ from labkit import Cluster, Fault, Faults, LabkitError, Node
 from labkit.authoring.result_view import result_text
 from labkit.course import check, load
 from labkit.protocols.raft import RaftElection as Reference
-from labkit.protocols.raft.invariants import election_safety, leader_within
+from labkit.protocols.raft.invariants import election_safety, leader_within, one_vote_per_term
 from tests.harness.suites import lab_suite
 
 RAFT = lab_suite("raft-election")
@@ -186,6 +186,22 @@ def test_an_old_vote_is_cited_even_if_a_valid_one_completes_the_count():
     violation = next(found for found in violations if found.hint.startswith("It changed `votes`"))
     assert violation.diagnosis == "stale-vote"
     assert ") from n" in violation.evidence[1].text and " in term " in violation.evidence[1].text
+
+
+def test_a_follower_that_leads_is_not_said_to_have_voted_for_itself():
+    mutant = RAFT.mutants["follower-counts-late-votes"]
+    run = RAFT.run(mutant.program, "votes", RAFT.known_seed(mutant, "votes"))
+    assert run.violation.property == "Elected by a majority"
+    assert "not even its own" in run.violation.message
+    assert run.violation.hint.startswith("It was a follower")
+    assert one_vote_per_term(run.trace) is None
+
+
+def test_a_voter_that_keeps_its_term_is_named_also_if_the_candidate_counts_its_vote():
+    program = RAFT.wrong("voter-keeps-its-term").replace(" and msg.term == self.term:", ":")
+    violation = RAFT.run(program, "votes", 0).violation
+    assert violation.cause == ("Elected by a majority", "voter-keeps-term")
+    assert "request for term 1 with a Vote of term 0" in violation.hint
 
 
 def test_a_correct_election_does_not_fail_for_a_streak_of_split_votes():
