@@ -11,7 +11,7 @@ from __future__ import annotations
 import enum
 import types
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, NoReturn
 
@@ -206,6 +206,75 @@ def _stands_for(kind: type, declared: Any) -> bool:
     if not isinstance(declared, type) or kind.__name__ != declared.__name__:
         return False
     return records.field_names(kind) == records.field_names(declared)
+
+
+# --- explaining a mismatch
+
+
+def explain_mismatch(hint: Any, value: Any, where: str) -> str:
+    """Say which part of a value does not fit a type, in Python's words. msgspec's are JSON's.
+
+    Args:
+        hint: The type, whose copier has refused the value.
+        value: The value.
+        where: The expression for the value, such as the name of its field.
+    """
+    path = where
+    while misfit := _first_misfit(hint, value):
+        suffix, hint, value = misfit
+        path += suffix
+
+    actual = f"`{_type_name(type(value))}`"
+    if isinstance(value, tuple | list) and _class_of(hint) is tuple:
+        actual += f" of length {len(value)}"
+    elif _class_of(hint) in (typing.Literal, type(value)) or isinstance(hint, enum.EnumType):
+        actual = f"`{value!r}`"
+    location = "" if path == where else f" at `{path}`"
+    return f"Expected `{_type_name(hint)}`, got {actual}{location}"
+
+
+def _first_misfit(hint: Any, value: Any) -> tuple[str, Any, Any] | None:
+    for suffix, part_hint, part in _typed_parts(hint, value):
+        try:
+            copier(part_hint)(part)
+        except (msgspec.ValidationError, TypeError):
+            return suffix, part_hint, part
+    return None
+
+
+def _typed_parts(hint: Any, value: Any) -> Iterator[tuple[str, Any, Any]]:
+    """Yield each part of a value as the suffix that selects it, its declared type, and itself."""
+    kind = _class_of(hint)
+    arguments = typing.get_args(hint)
+    if kind in _UNIONS:
+        yield from (("", member, value) for member in arguments if _class_of(member) is type(value))
+    elif type(value) is kind and (field_hints := _field_hints(hint)):
+        yield from ((f".{name}", field_hints[name], getattr(value, name)) for name in field_hints)
+    elif kind not in _CONTAINERS or not arguments or not isinstance(value, kind):
+        return
+    elif kind is dict:
+        for key, item in value.items():
+            yield ".keys()", arguments[0], key
+            yield f"[{key!r}]", arguments[1], item
+    elif kind is not tuple or ... in arguments:
+        for index, item in enumerate(value):
+            yield f"[{index}]" if kind in (list, tuple) else "{...}", arguments[0], item
+    elif len(value) == len(arguments):
+        yield from ((f"[{index}]", arguments[index], item) for index, item in enumerate(value))
+
+
+def _type_name(hint: Any) -> str:
+    """Return a type as its declaration spells it, without the names of modules."""
+    if hint is type(None):
+        return "None"
+    if hint is ...:
+        return "..."
+    kind = _class_of(hint)
+    arguments = typing.get_args(hint)
+    if kind in _UNIONS:
+        return " | ".join(map(_type_name, arguments))
+    name = getattr(kind, "__name__", repr(kind))
+    return f"{name}[{', '.join(map(_type_name, arguments))}]" if arguments else name
 
 
 # --- reading types

@@ -82,7 +82,11 @@ def as_declared(kind: type[Message], fields: dict[str, Any]) -> Any:
     """
     declared_fields = {name: fields[name] for name in kind.__struct_fields__ if name in fields}
     try:
-        message = another(kind(**declared_fields))
+        sent = kind(**declared_fields)
+        try:
+            message = another(sent)
+        except msgspec.ValidationError as error:
+            raise MessageError(_explain_unsendable(sent, error)) from None
         size(message)  # This refuses an integer that is too large.
     except (LabkitError, OverflowError, TypeError, msgspec.DecodeError) as error:
         raise msgspec.ValidationError(str(error)) from None
@@ -252,11 +256,15 @@ def _explain_unsendable(message: Message, error: Exception) -> str:
         try:
             declarations.copier(hints[field])(value)
         except Exception as cause:
+            problem = str(cause)
+            # If `__post_init__` has refused a value, its own words are the best explanation.
+            if isinstance(cause, msgspec.ValidationError) and cause.__cause__ is None:
+                problem = declarations.explain_mismatch(hints[field], value, where=field)
             advice = ""
             if isinstance(value, dict) and type(value) is not dict:
                 advice = f". A {type(value).__name__} arrives as a dict, so declare it as one"
             return (
-                f"{kind.__name__}.{field} does not match its declared type: {cause} (it holds "
+                f"{kind.__name__}.{field} does not match its declared type: {problem} (it holds "
                 f"{value!r}){advice}"
             )
     return f"{kind.__name__} cannot be sent: {error}"

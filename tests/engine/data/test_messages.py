@@ -2,10 +2,12 @@
 
 import enum
 import math
+import re
 from collections import Counter
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
+import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -164,6 +166,36 @@ def test_a_message_is_immutable():
 def test_the_error_for_an_unsendable_message_names_the_field(message, words):
     with pytest.raises(MessageError, match=words):
         by_value(message)
+
+
+@pytest.mark.parametrize(
+    ("declared", "value", "words"),
+    [
+        (tuple[int, str], 1, "`tuple[int, str]`, got `int`"),
+        (tuple[int, str], (1,), "`tuple[int, str]`, got `tuple` of length 1"),
+        (tuple[int, str], (1, 2), "`str`, got `int` at `field[1]`"),
+        (tuple[int, ...] | None, "a", "`tuple[int, ...] | None`, got `str`"),
+        (tuple, 1, "`tuple`, got `int`"),
+        (int, None, "`int`, got `None`"),
+        (int, (1,), "`int`, got `tuple`"),
+        (str, {}, "`str`, got `dict`"),
+        (set[str], {1}, "`str`, got `int` at `field{...}`"),
+        (dict[str, int], [], "`dict[str, int]`, got `list`"),
+        (dict[str, Any], {1: 1}, "`str`, got `int` at `field.keys()`"),
+        (dict[str, int] | None, {"a": None}, "`int`, got `None` at `field['a']`"),
+        (Entry, 1, "`Entry`, got `int`"),
+        (Entry, Flat(), "`Entry`, got `Flat`"),
+        (list[Entry], [Entry([], "a")], "`int`, got `list` at `field[0].term`"),
+        (Literal["yes", "no"], "maybe", "`Literal['yes', 'no']`, got `'maybe'`"),
+    ],
+)
+def test_a_value_of_the_wrong_type_is_explained_in_pythons_words(declared, value, words):
+    kind = type(Message)("Wrong", (Message,), {"__annotations__": {"field": declared}})
+    expected = re.escape(f"Wrong.field does not match its declared type: Expected {words} (it")
+    with pytest.raises(MessageError, match=expected):
+        by_value(kind(field=value))
+    with pytest.raises(msgspec.ValidationError, match=expected):
+        as_declared(kind, {"field": value})
 
 
 def test_only_messages_can_be_sent():
