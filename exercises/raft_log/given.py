@@ -1,6 +1,6 @@
 """The given cells of raft-log.ipynb. `labkit release` generates this file."""
 
-# Run this cell: it defines the messages, and a service for stage 5. Click here to read them.
+# Run this cell: it defines the messages, and a service for stages 2 and 5. Click here to read them.
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
