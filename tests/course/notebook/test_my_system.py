@@ -90,6 +90,10 @@ def test_an_unwritten_store_and_a_misspelt_class_are_refused(copy: Course) -> No
         MySystem("sharded-store")
     with pytest.raises(LabkitError, match="gives no Rafd"):
         MySystem("replicated-store", Rafd="raft-log")
+    mine = MySystem("replicated-store")
+    for name in ("Srever", *mine.classes("Server")):
+        with pytest.raises(LabkitError, match="Give a class's name"):
+            mine.processes({"n1": name})
 
 
 @pytest.mark.usefixtures("subprocesses")
