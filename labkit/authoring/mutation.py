@@ -239,8 +239,6 @@ class MutationSuite:
         linecache.cache[filename] = len(source), None, source.splitlines(keepends=True), filename
         try:
             exec(compile(source, filename, "exec", dont_inherit=True), namespace)
-        except CourseError:
-            raise
         except Exception as error:
             raise ProgramFailsToLoad(
                 f"{self.exercise.name}: the cells raise {type(error).__name__}: {error}"

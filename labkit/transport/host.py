@@ -76,11 +76,6 @@ class RealTime:
             return self._halted_at
         return min(self.real.time() - self._origin, self._time_limit)
 
-    @property
-    def is_halted(self) -> bool:
-        """Whether the clock is halted."""
-        return self._halted_at is not None
-
     def go(self) -> None:
         """Start the clock."""
         if self._halted_at is not None:

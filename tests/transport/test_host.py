@@ -148,7 +148,9 @@ def test_nodes_that_never_let_time_pass_are_stopped(capsys):
         wire.add(Nemesis, "n1", failed=ends.append).boot()
         assert len(ends) == 1 and "virtual time" in str(ends[0])
         assert wire.kinds("n1")[-1] == "crash"
-        assert not wire.time.is_halted
+        stopped_at = wire.time.now
+        await asyncio.sleep(0.01)
+        assert wire.time.now > stopped_at
         wire.time.halt()
 
     run(scenario)

@@ -92,9 +92,7 @@ def _messages_that_change(lab: Lab) -> set[str]:
     """Return a lab's given messages that have other fields in a lab that continues it."""
     old_messages = given_messages(statements(given_source(lab)))
     names = set()
-    for later_lab in current_course().labs:
-        if lab.name not in later_lab.builds_on:
-            continue
+    for later_lab in _continuations(lab):
         with suppress(CourseError):  # That lab has not been handed out yet.
             for name, message in given_messages(statements(given_source(later_lab))).items():
                 if name in old_messages and message.fields != old_messages[name].fields:
@@ -104,4 +102,8 @@ def _messages_that_change(lab: Lab) -> set[str]:
 
 def is_available(lab: Lab) -> bool:
     """Return whether the reference answer to this lab may be used here."""
-    return lab.solved.is_file() and (lab.released or current_course().is_prerequisite(lab))
+    return lab.solved.is_file() and (lab.released or bool(_continuations(lab)))
+
+
+def _continuations(lab: Lab) -> list[Lab]:
+    return [later_lab for later_lab in current_course().labs if lab.name in later_lab.builds_on]
