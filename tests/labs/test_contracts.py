@@ -50,7 +50,7 @@ def test_a_lab_that_imports_debug_explains_it(lab: Lab) -> None:
 def test_rules_share_a_title_and_name_their_parts() -> None:
     text = contract(load("raft-log"))
     assert text.count("**Progress.**") == text.count("**Required attributes.**") == 1
-    exempt_parts = "*proposals*, *copies*, *commits*, *service* or *adversary*"
+    exempt_parts = "*proposals*, *propose*, *copies*, *commits*, *service* or *adversary*"
     assert f"command within 1 s. (Not checked in {exempt_parts}.)" in text
     assert "**Fast repair** (part *repair*)." in text
     assert "snapshot" not in text
