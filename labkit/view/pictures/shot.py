@@ -80,7 +80,8 @@ def pace(footage: Footage) -> Scale:
     for period, seconds in needs:
         widen(gaps, times, period, seconds)
     total = math.fsum(gaps)
-    fitted_total = min(max(total, MIN_SECONDS), MAX_SECONDS)
+    # If nothing happens between the first and the last moment, there is no motion to draw out.
+    fitted_total = min(max(total, MIN_SECONDS) if inner_times else total, MAX_SECONDS)
     fitted_gaps = (gap * fitted_total / total for gap in gaps)
     return Scale(times, list(accumulate(fitted_gaps, initial=LEAD_IN_SECONDS)))
 
