@@ -5,19 +5,9 @@ import json
 from labkit.catalog import CourseError, current_course
 from labkit.course.files.openings import OPENING_FILE
 from labkit.course.program import skipped_cells
-from labkit.display import Card, markup
+from labkit.display import Card
 from labkit.view.assets import script_element
 from labkit.view.kernel import shell
-
-_PLAYING_HTML = """
-<div class="labkit-moving" style="position:relative;width:fit-content">
-  {{ image|safe }}
-  <button type="button" hidden style="position:absolute;top:10px;right:10px;border:0;
-    background:none;cursor:pointer;font:13px system-ui,sans-serif;
-    color:var(--jp-content-link-color,LinkText)">↻ Play again</button>
-  {{ script|safe }}
-</div>
-"""
 
 
 def finished_system(name: str) -> Card:
@@ -43,4 +33,4 @@ def finished_system(name: str) -> Card:
 
 def playing_html(image: str) -> str:
     """Return the HTML of a moving picture with the script that starts it, for a new output."""
-    return str(markup(_PLAYING_HTML, image=image, script=script_element("moving_picture.js")))
+    return f"{image}{script_element('moving_picture.js')}"

@@ -1,2 +1,2 @@
 /* Generated from labkit/view/frontend by "make frontend". Do not edit. */
-var n=document.currentScript?.parentElement,e=n?.querySelector("img"),t=n?.querySelector("button");if(e&&t){let o=e.src,c=()=>{e.src=o.replace(";",";at=".concat(Date.now(),";"))};t.addEventListener("click",c),t.hidden=!1,setTimeout(c,300)}
+var c=document.currentScript?.parentElement,t=c?.querySelector("img"),o=c?.querySelector("button");if(t){let n=t.src,e=()=>{t.src=n.replace(";",";at=".concat(Date.now(),";"))};o?.addEventListener("click",e),setTimeout(e,300)}
