@@ -231,12 +231,12 @@ class TrackPage:
             return None
 
         survived = sum((part.survived for part in parts), Survived())
-        feat = survived.sentence() if survived.crashes or survived.partitions else ""
+        feat = survived.sentence() if survived.runs else ""
         if len(track.won) > 1:
             return News(f"✓ Stages {join_names([*map(str, track.won)])} done", feat, gain)
         (number,) = track.won
         name, _, _ = self._headings[number].partition(":")
-        return News(f"✓ {name} done", f"{sentence(parts[-1].title)} {feat}".rstrip(), gain)
+        return News(f"✓ {name} done", feat, gain)
 
     def _remarks(self, result: ExerciseResult) -> tuple[list[str], list[str]]:
         """Return the warnings and the notes that stand below the final track."""
