@@ -12,7 +12,7 @@ from typing import Any, Protocol
 
 from labkit.authoring.earlier_failures import Retrials
 from labkit.authoring.exercise import Exercise, without_points
-from labkit.authoring.parts import Adversary, AnyPart
+from labkit.authoring.parts import Adversary, AnyPart, Part
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.check import Violation
 from labkit.course.notebook import progress
@@ -80,6 +80,8 @@ class Track:
         self._start = start
         self._defined_names = defined_names
         self._parts: dict[str, PartResult] = {}
+        # For each stage that has been judged, the parts to whose costs its runs were held.
+        self._held_to: dict[int, set[str]] = {}
         self._report = exercise.result([])  # has the remarks on the latest replayed stage
         self._code = ""
 
@@ -113,6 +115,9 @@ class Track:
             self._advance()
         except KeyboardInterrupt:
             self.is_interrupted = True
+            for part in list(self._parts.values()):
+                if part.points and not self._is_confirmed(part.name):
+                    del self._parts[part.name]
 
     # --- What is known
 
@@ -120,7 +125,7 @@ class Track:
         """Return whether a stage passes, or None if this check has not found that out."""
         if self.failure_in(number):
             return False
-        return True if self._parts.keys() >= set(self.stages[number]) else None
+        return True if all(map(self._is_confirmed, self.stages[number])) else None
 
     def failure_in(self, number: int) -> PartResult | None:
         """Return the first of a stage's parts that is known to lose points."""
@@ -186,12 +191,29 @@ class Track:
     def _cleared(self) -> frozenset[int]:
         return self._before.cleared.union(self.won)
 
+    def _is_confirmed(self, name: str) -> bool:
+        """Return whether a part is judged, and no earlier stage's run can still charge it."""
+        if name not in self._parts:
+            return False
+        if not self._pays_for_costs(name):
+            return True
+        return not any(self._awaits(number, {name}) for number in range(1, self.stage_of(name)))
+
+    def _awaits(self, number: int, payers: set[str]) -> bool:
+        """Return whether a stage can be judged, and has not been with these parts' costs."""
+        is_judged = number in self._held_to and payers <= self._held_to[number]
+        return not is_judged and not self.missing_names(number)
+
+    def _pays_for_costs(self, name: str) -> bool:
+        part = self.exercise.part(name)
+        return isinstance(part, Part) and bool(part.pays_for)
+
     # --- Judging
 
     def _advance(self) -> None:
-        # A cost whose part has lost its points anyway must not stop a later stage.
+        # If a skipped part has lost its points anyway, its cost must not be shown as a failure.
         for number in range(1, self.stage):
-            if number not in self._cleared:
+            if self.is_skipped(number) and any(map(self._pays_for_costs, self.stages[number])):
                 self._judge_quietly(number)
 
         while self._try_stage():
@@ -214,10 +236,8 @@ class Track:
         if failure := self._repeat_search(stage) if is_search else self._judge(stage):
             return self._stop_at(failure)
 
-        # This stage may pay for a cost that the earlier stages' runs have not been held to yet.
-        for number in range(1, self.stage):
-            if self.passes(number) is not False:
-                self._judge_quietly(number)
+        self._note_costs(self.stage)
+        self._judge_earlier_stages()
         if is_search and not self._blocking_failure():
             if self.exercise.skipped(stage.parts[-1], self._parts.values()):
                 return True
@@ -231,9 +251,7 @@ class Track:
     def _stop_at(self, failure: PartResult | None) -> bool:
         self.shown = failure
         self._watcher.show_stage()
-        for number in range(1, self.stage):
-            if self.passes(number) is None:
-                self._judge_quietly(number)
+        self._judge_earlier_stages()
         return False
 
     def _blocking_failure(self) -> PartResult | None:
@@ -242,14 +260,21 @@ class Track:
         return next(filter(None, map(self.failure_in, [*numbers, self.stage])), None)
 
     def _stage(self, number: int) -> Exercise:
-        """Return a stage's checks, without later costs and those that skipped stages have paid."""
-        payers = set(self.stages[self.stage])
-        for earlier in range(1, self.stage):
-            for name in self.stages[earlier]:
+        return self.exercise.stage(number, payers=self._payers().union(self.stages[number]))
+
+    def _payers(self) -> set[str]:
+        """Return the parts whose costs count so far, without skipped ones that have paid."""
+        payers = set()
+        for number in range(1, self.stage + 1):
+            for name in filter(self._pays_for_costs, self.stages[number]):
                 has_lost = name in self._parts and not self._parts[name].points
-                if not (has_lost and self.is_skipped(earlier)):
+                if not (has_lost and self.is_skipped(number) and number < self.stage):
                     payers.add(name)
-        return self.exercise.stage(number, payers=payers)
+        return payers
+
+    def _note_costs(self, number: int) -> None:
+        """Note that a stage's runs have been held to the costs that count so far."""
+        self._held_to.setdefault(number, set()).update(self._payers())
 
     def _judge(self, stage: Exercise) -> PartResult | None:
         """Judge a stage until it fails, and return its own failure with a replay."""
@@ -258,9 +283,15 @@ class Track:
         own_names = {part.name for part in stage.parts}
         return next((part for part in self._report.failed_parts if part.name in own_names), None)
 
+    def _judge_earlier_stages(self) -> None:
+        for number in range(1, self.stage):
+            self._judge_quietly(number)
+
     def _judge_quietly(self, number: int) -> None:
-        if not self.missing_names(number):
+        """Judge a stage without a replay. It is judged again when a further cost counts."""
+        if self._awaits(number, self._payers()):
             self._add(self._evaluate(self._stage(number), is_interactive=False, shrinking=0))
+            self._note_costs(number)
 
     def _repeat_search(self, stage: Exercise) -> PartResult | None:
         """Return the adversary's failure if the run that it found last still fails.
@@ -303,7 +334,12 @@ class Track:
         """Keep the lower result of each part, because another stage's run may have charged it."""
         for part in result.parts:
             known = self._parts.get(part.name)
-            if part.is_open or (known is not None and known is self.shown):
+            if part.is_open or (known and known is self.shown and _rank(part) == _rank(known)):
                 continue
-            if known is None or known.passed or (not part.passed and part.points <= known.points):
+            if known is None or _rank(part) <= _rank(known):
                 self._parts[part.name] = part
+
+
+def _rank(part: PartResult) -> tuple[float, bool, bool]:
+    """Order a part's results from the worst. A bug is worse than a cost."""
+    return part.points, part.passed, not part.is_incorrect
