@@ -309,12 +309,11 @@ class Track:
 
     def _with_replay(self, failure: PartResult) -> PartResult:
         """Return a failure with a shrunk and traced run, if it has a run."""
-        is_traced = failure.counterexample and failure.counterexample.recording
-        if not is_traced:
-            self._judge(self._stage(self.stage_of(failure.found_in)))
-        if self._report.failed_parts:
-            return self._report.failed_parts[0]
-        return failure  # The program's runs cannot be repeated.
+        if self._report.failed_parts[:1] != [failure]:
+            self._judge(self._stage(self.stage_of(failure.found_in)).only(failure.found_in))
+        # If the program's runs cannot be repeated, the failure may not recur.
+        failures = {part.name: part for part in self._report.failed_parts}
+        return failures.get(failure.name, failure)
 
     def _evaluate(self, stage: Exercise, **options: Any) -> ExerciseResult:
         retrials = Retrials(self._retrials.failures)  # Its remark must be about this stage.
