@@ -298,13 +298,14 @@ class Track:
 
         This spares the learner the wait for the stages, which otherwise precede the long search.
         """
+        adversary = stage.parts[-1].name
         failures = list(self._retrials.failures)
-        if not any(failure.part == stage.parts[-1].name for failure in failures):
+        if not any(failure.part == adversary for failure in failures):
             return None
-        failure = self._judge(stage.limited(1))
+        failure = self._judge(stage.only(adversary).limited(1))
         if failure is None:  # So few runs confirm nothing.
             self._retrials.failures = failures
-            self._parts.pop(stage.parts[-1].name, None)
+            self._parts.pop(adversary, None)
         return failure
 
     def _with_replay(self, failure: PartResult) -> PartResult:
