@@ -58,9 +58,13 @@ def record(lab: Lab, result: ExerciseResult, program: Program, notebook: Contain
         if exercise.has_simulated_runs and (score.code, score.version) != (code, version):
             progress.delete(PartScore, lab.name, score.key)
 
+    # A check that has stopped may not have reached the run in which the same code lost points.
+    is_complete = not any(part.is_open for part in result.parts)
+    limits = recorded_shares(lab.name) if exercise.has_simulated_runs and not is_complete else {}
     for part in result.parts:
         if not part.is_open and part.status != "undecided":
             share = part.points / part.max if part.max else float(part.passed)
+            share = min(share, limits.get(part.name, 1.0))
             score = PartScore(share, code, version, name=lab.name, key=part.name)
             progress.save_if_in_notebook(score, notebook)
     if progress.is_kept():
