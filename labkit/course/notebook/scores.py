@@ -29,7 +29,7 @@ from labkit.engine.trace.descriptions import join_names
 MAX_NAMED_PARTS = 3
 
 _BEST_HEADER = """\
-# Of all your code for the lab {lab}, this has had the most points confirmed: {points:g} of {max:g}.
+# A copy of your code for the lab {lab}. Its checks have confirmed {points:g} of {max:g} points.
 # To get it back, copy each definition over the one in your notebook, and run that cell.
 # labkit never runs this file, and overwrites it when other code earns more.
 """
