@@ -2,6 +2,7 @@
 process.
 """
 
+import atexit
 import shutil
 import sys
 from collections.abc import Iterator
@@ -58,6 +59,8 @@ class Notebook:
 
     def __init__(self) -> None:
         self.shell = InteractiveShell(config=Config(HistoryManager={"enabled": False}))
+        # Otherwise each session lives until Python exits, and then collects all garbage once.
+        atexit.unregister(self.shell.atexit_operations)
         self.shell.rl_next_input = None  # what a cell asks to be replaced by
 
     def run(self, cell: str) -> Any:
