@@ -1,0 +1,271 @@
+"""What `check` shows in a lab with stages. test_track_property.py tests that it is true."""
+
+import json
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from labkit.catalog import CourseError, Lab
+from labkit.course.files.stage_texts import STAGES_FILE
+from labkit.course.notebook import progress
+from tests.harness.courses import labkit, replace_in, snapshot
+from tests.harness.staged_lab import (
+    PARTS,
+    Student,
+    new_student,
+    read_track,
+    recorded_shares,
+    text_of,
+    track_of,
+    write_lab,
+)
+
+PUZZLES = """
+from labkit.authoring import Exercise, ModelCheckedPart, Violation
+
+def puzzle(name, role):
+    def search(build, seeds):
+        cluster = build(nodes={"n1": role})
+        cluster.run(1.0)
+        bugs = cluster.trace.at(1.0).state["n1"]["bugs"]
+        return Violation("it is unsolved") if bugs else "it is solved"
+
+    return ModelCheckedPart(name, name, 2, search, roles={"n1": role})
+
+parts = (puzzle("safe", "Server"), puzzle("polite", "Client"))
+exercise = Exercise("Puzzles", ("Server", "Client"), parts)
+RUNS, INTERRUPT_IN = [], []
+"""
+
+
+@pytest.fixture(scope="module")
+def lab(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Lab:
+    return write_lab(tmp_path_factory.mktemp("staged") / "course")
+
+
+@pytest.fixture
+def student(lab: Lab) -> Iterator[Student]:
+    """A new student. Whatever a test changes in the lab's files is undone afterwards."""
+    with new_student(lab) as new:
+        contents = snapshot(lab.root)
+        yield new
+    for file, content in contents.items():
+        file.write_bytes(content)
+    sys.modules.pop(f"{lab.package}.checks", None)
+
+
+def start_page(student: Student) -> str:
+    return text_of(student.kernel.run("overview()"))
+
+
+# In each round the student writes a program with some bugs, and checks it with `stage`. The track
+# then has certain signs, and its text has certain phrases, and lacks those that begin with "no ".
+STORIES = {
+    "the task on arrival, and the goal after an edit": [
+        ("lean wrong", None, ">....", "Your task: This is task 1", "no done", "no unchanged"),
+        ("lean wrong", None, ">....", "Your code is unchanged. Your task: This is task 1"),
+        ("lean slow", None, ">....", "Goal: Reach goal 1", "no This is task", "no unchanged"),
+        ("lean slow", None, ">....", "Your code is unchanged. Goal: Reach goal 1"),
+    ],
+    "a banner for each first win": [
+        ("safe wrong", None, "✓>...", "✓ Stage 1 done", "+2", "Your next task: This is task 2"),
+        ("safe wrong", None, "✓>...", "no done"),
+        ("quiet slow", None, "✓✓✓>.", "✓ Stages 2 and 3 done", "+6", "11 of 14 points so far"),
+        ("", None, "✓✓✓✓✓", "✓ Lab complete", "no so far"),
+    ],
+    "a broken stage": [
+        ("polite wrong", None, "✓✓>..", "Reach goal 3"),
+        ("lean wrong", None, "✗✓>..", "Stage 1 passed before", "Reach goal 3", "no points so far"),
+        ("lean wrong, polite wrong", None, "✗✓>..", "Stage 1 passed before", "is polite wrong"),
+        ("polite wrong", None, "✓✓>..", "no done", "no passed before"),
+    ],
+    "skipping, and the return to the skipped stage": [
+        ("safe wrong, polite wrong", None, "✓>...", 'check("first", stage=3)'),
+        ("safe wrong, polite wrong", 3, "✓s>..", "This is task 3", "no is safe wrong"),
+        ("safe wrong", 3, "✓>✓✓.", "Back to a stage that you have skipped", "is safe wrong"),
+        ("", 3, "✓✓✓✓✓", "✓ Lab complete"),
+    ],
+    "a cost that a skipped stage has paid": [
+        ("lean memory, safe memory, polite wrong", 2, "s✓>..", "no memory"),
+    ],
+    "a cost that counts from a later stage on": [
+        ("lean traffic, polite wrong", None, "✓✓>..", "no traffic"),
+        ("lean traffic", None, "✓✓✓>.", "charged only to `quiet`"),
+    ],
+}
+
+
+@pytest.mark.parametrize("story", STORIES)
+def test_the_track_follows_the_students_edits(student, story):
+    for bugs, stage, signs, *phrases in STORIES[story]:
+        student.write(*filter(None, bugs.split(", ")))
+        result = student.check(stage=stage)
+        text = text_of(result)
+        assert track_of(result).signs == signs, text
+        for phrase in phrases:
+            assert (phrase.removeprefix("no ") in text) != phrase.startswith("no "), text
+
+
+@pytest.mark.parametrize("part", ["polite", "adversary"])
+def test_the_current_failure_is_shown_before_the_earlier_stages_run(student, part):
+    student.write(f"{part} wrong")
+    student.check()
+    student.write(f"{part} wrong", "lean slow")
+    student.check()
+    runs_by_then = next(runs for card, runs in student.outputs if "Goal:" in card.text)
+    assert set(runs_by_then) == {part}
+    assert {"lean", "quick", "safe"} <= set(student.runs)
+
+
+def change_lab(student: Student) -> None:
+    replace_in(student.lab.folder / "checks.py", "RUNS = []", "CORRECTED = True\nRUNS = []")
+
+
+def add_comment(student: Student) -> None:
+    student.cells[0] += "  # a comment"
+    student.run_cell(0)
+
+
+def restart(student: Student) -> None:
+    student.restart()
+    student.write("adversary wrong")
+
+
+@pytest.mark.parametrize(
+    ("change", "is_repeated"),
+    [
+        (add_comment, False),
+        (lambda student: student.write("adversary wrong", "adversary slow"), True),
+        (change_lab, True),
+        (restart, True),
+    ],
+    ids=["a comment", "an edit", "a new version of the lab", "a new kernel"],
+)
+def test_passed_runs_are_repeated_only_after_a_change(student, change, is_repeated):
+    student.write("adversary wrong")
+    student.check()
+    change(student)
+    student.check()
+    assert set(student.runs) == (set(PARTS) if is_repeated else {"adversary"})
+
+
+@pytest.mark.parametrize(("has_shared_state", "runs"), [(False, 1), (True, 2)])
+def test_submit_makes_only_the_further_runs_unless_the_nodes_share_state(
+    student, has_shared_state, runs
+):
+    student.write("adversary wrong")
+    if has_shared_state:
+        student.cells[0] = f"boots = []\n{student.cells[0]}\n        boots.append(self.id)"
+        student.run_cell(0)
+    student.save()
+    assert student.check().has_shared_state == has_shared_state
+    student.submit()
+    assert student.runs.count("quick") == runs
+
+
+def test_an_interrupted_adversary_keeps_the_stages(student):
+    student.write()
+    result = student.check(interrupt_in="adversary")
+    assert track_of(result) == ("✓✓✓✓>", 12)
+    assert "interrupted" in text_of(result)
+    assert recorded_shares() == dict.fromkeys(PARTS[:-1], 1)
+
+
+@pytest.mark.parametrize("mistake", [" +", "\n    size = undefined\n    def stop(self): pass"])
+def test_an_error_in_the_cell_of_a_class_keeps_the_track_and_the_goal(student, mistake):
+    student.write("safe wrong")
+    student.check()
+    student.cells[0] += mistake
+    student.run_cell(0)
+    with pytest.raises(CourseError, match="The cell that defines Server"):
+        student.check()
+    (track, _), (goal, _) = student.outputs
+    assert read_track(track.html) == (".>...", None)
+    assert goal.text == "Goal: Reach goal 2."
+
+
+def test_a_later_stages_cell_is_asked_for_when_that_stage_is_reached(student):
+    student.run_cell(0)
+    result = student.check()
+    assert track_of(result) == ("✓✓>..", 6)
+    assert "This is task 3" in text_of(result)
+    assert "Run the cell that defines `Client`" in text_of(result)
+
+
+def test_a_part_beside_the_adversary_earns_nothing_from_the_repeated_search(student):
+    replace_in(student.lab.folder / "checks.py", '"Four": ("steady", "quiet"),', "")
+    replace_in(student.lab.folder / "checks.py", '"n1": "Server", "n2": "Client"', '"n1": "Server"')
+    sys.modules.pop(f"{student.lab.package}.checks", None)
+    student.write("adversary wrong")
+    student.check()
+    student.write("adversary wrong", "polite slow")
+    student.check()
+    assert "quiet" not in recorded_shares()
+
+
+def test_a_score_from_version_0_13_shows_until_the_next_check(student):
+    for part in PARTS:
+        progress.save(progress.PartScore(1.0, name="first", key=part))
+    assert "14 of 14" in start_page(student)
+    student.write("quick wrong")
+    student.check()
+    assert recorded_shares() == {"lean": 1, "quick": 0}
+
+
+def test_each_puzzle_keeps_its_latest_result(student):
+    (student.lab.folder / "checks.py").write_text(PUZZLES)
+    sys.modules.pop(f"{student.lab.package}.checks", None)
+    student.write("polite wrong")
+    student.check(part="safe")
+    student.write("safe wrong")
+    student.check(part="polite")
+    assert recorded_shares() == {"safe": 1, "polite": 1}
+    student.check(part="safe")
+    assert recorded_shares() == {"safe": 0, "polite": 1}
+
+
+def test_the_start_page_names_lost_points_until_they_are_back(student):
+    for bugs, has_note in [((), False), (("safe wrong",), True), (("adversary slow",), False)]:
+        student.write(*bugs)
+        student.check()
+        for page in student.kernel.run("overview()")._repr_mimebundle_().values():
+            assert ("earned more in" in page and "my-code/first/best.py" in page) == has_note
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_the_kept_code_is_in_no_handout(student, tmp_path):
+    student.write()
+    student.check()
+    assert student.best_file.is_file()
+    release = labkit("release", "--handout", tmp_path / "handout")
+    assert release.exit_code == 0, release.output
+    names = {file.name for file in (tmp_path / "handout").rglob("*")}
+    assert STAGES_FILE in names and "best.py" not in names
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "complaint"),
+    [
+        ("**Reach goal 2.**", "Reach goal 2.", "`## Stage 2: Two` has 0 bold passages"),
+        ("task 2", "**task 2**", "`## Stage 2: Two` has 2 bold passages"),
+        ("Stage 2: Two", "Stage 2", "lacks the heading `## Stage 2: Two`"),
+        ("hint 2", "**hint 2**", ""),
+        ("task 2", "`2 ** 2 ** 2`", ""),
+    ],
+)
+def test_release_requires_one_bold_requirement_in_each_stage(student, old, new, complaint):
+    replace_in(student.lab.solved, old, new)
+    release = labkit("release")
+    assert complaint in release.output
+    assert (release.exit_code != 0) == bool(complaint), release.output
+
+
+@pytest.mark.parametrize("content", [None, "{", json.dumps({"Stage 1: One": 1})])
+def test_without_the_stages_texts_the_task_is_a_link(student, content):
+    file = student.lab.folder / STAGES_FILE
+    file.unlink()
+    if content:
+        file.write_text(content)
+    student.write("lean wrong")
+    assert "See [Stage 1: One](<#Stage-1:-One>)" in text_of(student.check())
