@@ -313,7 +313,7 @@ def after(actions: list[Action], lab: Lab) -> Iterator[WatchedStudent]:
         yield watched
 
 
-@pytest.mark.parametrize("count", [20, in_audit(500)])
+@pytest.mark.parametrize("count", [40, in_audit(500)])
 def test_a_student_is_told_the_truth_and_can_recover_their_best_code(lab, count):
     # An earlier stage's run exceeds the cost of a stage that fails, is partly done, is reached by
     # skipping, or is interrupted.
@@ -334,7 +334,7 @@ def test_a_student_is_told_the_truth_and_can_recover_their_best_code(lab, count)
     holds()
 
 
-@pytest.mark.parametrize("count", [3, in_audit(50)])
+@pytest.mark.parametrize("count", [5, in_audit(50)])
 def test_submit_agrees_with_the_grader_on_the_same_seeds(lab, sandbox, count):
     @settings(max_examples=count)
     @given(sessions)
