@@ -18,6 +18,7 @@ def marks_after_each_edit(lab: str) -> list[float]:
 
 
 @pytest.mark.audit
+@pytest.mark.timeout(1800)  # Each of the later programs may survive a whole adversary.
 @pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize("lab", STAGED_LABS)
 def test_no_edit_lowers_the_whole_mark(lab: str, monkeypatch: pytest.MonkeyPatch) -> None:
