@@ -65,6 +65,12 @@ def earned(program: Program, runs_of: Collection[str], *, is_deep: bool) -> dict
     return shares
 
 
+def least_earned(program: Program) -> dict[str, float]:
+    """Return the shares if every run counts, also the adversary's after another part's bug."""
+    outcomes = [earned(program, runs_of, is_deep=True) for runs_of in (PARTS, ["adversary"])]
+    return {part: min(shares[part] for shares in outcomes) for part in PARTS}
+
+
 def parts_up_to(stage: int) -> set[str]:
     return {part for number in range(1, stage + 1) for part in STAGES[number]}
 
@@ -157,7 +163,7 @@ class WatchedStudent:
         if is_track:
             self._assert_track(program, result, start=arguments.get("stage", 1))
         assert_earned(program, judged_shares(result))
-        limits = earned(program, PARTS, is_deep=True)
+        limits = least_earned(program)
         assert all(limits[part.name] < 1 for part in result.failed_parts), "a false failure"
         self._assert_record(program, result)
 
@@ -220,13 +226,11 @@ class WatchedStudent:
         assert ("best.py" in text_of(result)) == has_lost
         assert ("best.py" in text_of(self.student.kernel.run("overview()"))) == has_lost
 
-        # A run that has not been made yet may take confirmed points away, also from the kept code.
-        limits = earned(program, PARTS, is_deep=True)
-        lasting_total = sum(min(share, limits[part]) for part, share in shares.items())
-        is_overrated = lasting_total < sum(shares.values())
-        if is_overrated and kept_program == program:
-            self.most_confirmed = lasting_total
-        self.most_confirmed = max(self.most_confirmed, lasting_total)
+        # A run that has not been made yet may take confirmed points away. Until then, the kept code
+        # is overrated, and displaces code that would earn more. Nothing is promised about that.
+        limits = least_earned(kept_program)
+        is_overrated = any(share > limits[part] for part, share in self.kept_shares.items())
+        self.most_confirmed = 0 if is_overrated else max(self.most_confirmed, sum(shares.values()))
 
     def recover_best_code(self) -> None:
         if not self.most_confirmed:
