@@ -29,7 +29,7 @@ from labkit.engine.trace.descriptions import join_names
 MAX_NAMED_PARTS = 3
 
 _BEST_HEADER = """\
-# Of all your code for the lab {lab}, this has had the most points confirmed: {points:g} of {max:g}.
+# A copy of your code for the lab {lab}. Its checks have confirmed {points:g} of {max:g} points.
 # To get it back, copy each definition over the one in your notebook, and run that cell.
 # labkit never runs this file, and overwrites it when other code earns more.
 """
@@ -58,9 +58,13 @@ def record(lab: Lab, result: ExerciseResult, program: Program, notebook: Contain
         if exercise.has_simulated_runs and (score.code, score.version) != (code, version):
             progress.delete(PartScore, lab.name, score.key)
 
+    # A check that has stopped may not have reached the run in which the same code lost points.
+    is_complete = not any(part.is_open for part in result.parts)
+    limits = recorded_shares(lab.name) if exercise.has_simulated_runs and not is_complete else {}
     for part in result.parts:
         if not part.is_open and part.status != "undecided":
             share = part.points / part.max if part.max else float(part.passed)
+            share = min(share, limits.get(part.name, 1.0))
             score = PartScore(share, code, version, name=lab.name, key=part.name)
             progress.save_if_in_notebook(score, notebook)
     if progress.is_kept():
