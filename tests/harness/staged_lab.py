@@ -234,9 +234,9 @@ class Student:
 def new_student(lab: Lab) -> Iterator[Student]:
     """A student without any progress, for whom `submit` makes the grader's further runs."""
     use_course(lab.root)
-    for folder in (os.environ[progress.FOLDER_VARIABLE], lab.root / "my-code"):
+    for folder in (lab.root / progress.FOLDER, lab.root / "my-code"):
         shutil.rmtree(folder, ignore_errors=True)
-    with notebook(), patch.dict(os.environ, {RUNS_VARIABLE: ""}):
+    with notebook(), patch.dict(os.environ, {RUNS_VARIABLE: "", progress.FOLDER_VARIABLE: ""}):
         yield Student(lab)
 
 

@@ -5,6 +5,7 @@ from playwright.sync_api import Locator, Page, expect
 from labkit.catalog import cells
 from tests.harness.lab import Lab
 from tests.harness.suites import COURSE
+from tests.labs.test_stages import program_after
 
 GIVEN, SOLUTION = cells.read_sources(COURSE.lab("raft-election").solved)
 FAULTY = SOLUTION.replace("self.votes = {self.id}", "self.votes = {self.name}")
@@ -75,3 +76,26 @@ def test_a_new_verdict_comes_into_view_unless_the_learner_has_scrolled_away(lab:
     cell.locator(".next").wait_for(state="attached")
     expect(cell.locator(".jp-InputPrompt")).not_to_contain_text("*")
     assert page.locator(SCROLLER).evaluate("scroller => scroller.scrollTop") == 0
+
+
+def test_a_labs_check_shows_its_track_and_task_once_and_then_the_debugger(lab: Lab) -> None:
+    code = f"{GIVEN}\n\n{program_after('raft-election', 1)}"
+    edit = "Raft.edited = True"
+    call = 'from labkit.course import check\ncheck("raft-election")'
+    sources = [code, call, edit, call, PAGE_OF_TEXT]
+    page = lab.open(lab.write("stages.ipynb", *sources), width=1366, height=650)
+    shift_enter(page, 0, "start")
+    cell = shift_enter(page, 1, "end")
+    # A new address is what starts the picture.
+    cell.locator('.lk-run img[src*=";at="]').wait_for(timeout=60_000)
+    expect(cell.locator(".lk-track")).to_contain_text("points so far")
+    for part in (".lk-track", ".lk-news", ".lk-brief"):
+        expect(cell.locator(part)).to_be_in_viewport(ratio=1)
+    cell.get_by_text("Hint 1").click()
+    expect(cell.locator(".lk-folds details[open] > div")).to_be_visible()
+
+    shift_enter(page, 2, "center")
+    cell = shift_enter(page, 3, "center")
+    wait_for_replay(cell)
+    for part in (".lk-track .done", ".lk-goal", "iframe"):
+        expect(cell.locator(part)).to_be_in_viewport(ratio=1)

@@ -12,7 +12,6 @@ from labkit.course.files import sealed
 from labkit.course.files.work import short_path
 from labkit.course.notebook.open_file import notebooks_of
 from labkit.course.program.assembly import Program, read_notebook, saved_program
-from labkit.course.program.definitions import Import, statements
 from labkit.course.program.starter import Starter, count_gaps
 
 
@@ -71,8 +70,4 @@ def _why_unwritten(name: str, program: Program, starter: Starter) -> str:
     source = "\n\n".join(program.own)
     if count_gaps(source):
         return f"{name} still has gaps to fill"
-    is_untouched = all(
-        statement in starter or isinstance(statement.code, Import)
-        for statement in statements(source)
-    )
-    return f"{name} is still the starter" if is_untouched else ""
+    return f"{name} is still the starter" if starter.is_all_of(program.own) else ""

@@ -6,8 +6,11 @@ lab without simulated runs. Its parts are independent puzzles, and each keeps it
 
 from __future__ import annotations
 
+import os
+import time
 from collections.abc import Container, Mapping
 from contextlib import suppress
+from pathlib import Path
 
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.labs import load
@@ -16,7 +19,7 @@ from labkit.catalog import Lab
 from labkit.catalog.course import MY_CODE
 from labkit.course.files import sealed
 from labkit.course.files.versions import mark_version
-from labkit.course.files.work import write_atomically
+from labkit.course.files.work import short_path, write_atomically
 from labkit.course.notebook import progress
 from labkit.course.notebook.progress import PartScore
 from labkit.course.program.assembly import Program
@@ -100,13 +103,14 @@ def setback(lab: Lab) -> str:
     parts = join_names(names) if len(names) <= MAX_NAMED_PARTS else f"{len(names)} parts"
     return (
         f"Your earlier code earned more in {parts}. To get it back, copy it from "
-        f"`{best_code_path(lab)}` into your notebook."
+        f"`{short_path(best_code_file(lab), lab.root)}` into your notebook."
     )
 
 
-def best_code_path(lab: Lab) -> str:
-    """Return the path of the file with the kept code, in the course's folder."""
-    return f"{MY_CODE}/{lab.name}/best.py"
+def best_code_file(lab: Lab) -> Path:
+    """Return the file with the kept code. Learners who share a course's folder each have one."""
+    own_folder = Path(os.environ.get(progress.FOLDER_VARIABLE) or lab.root)
+    return own_folder / MY_CODE / lab.name / "best.py"
 
 
 def _scores(lab: str) -> list[PartScore]:
@@ -115,8 +119,7 @@ def _scores(lab: str) -> list[PartScore]:
 
 def _best_code(lab: Lab) -> BestCode | None:
     """Return what is known of the kept code, unless the learner has deleted its file."""
-    is_present = (lab.root / best_code_path(lab)).is_file()
-    return progress.load(BestCode, lab.name) if is_present else None
+    return progress.load(BestCode, lab.name) if best_code_file(lab).is_file() else None
 
 
 def _keep_if_best(lab: Lab, exercise: Exercise, program: Program) -> None:
@@ -133,7 +136,10 @@ def _keep_if_best(lab: Lab, exercise: Exercise, program: Program) -> None:
     source = as_module([name for cell in cells for name in cell.defined_names], cells)
     in_order = {part.name: shares[part.name] for part in exercise.parts if part.name in shares}
     with suppress(OSError):  # Without its record, nothing claims that the code is kept.
-        write_atomically(lab.root / best_code_path(lab), f"{header}\n{source}".encode())
+        file = best_code_file(lab)
+        if not best.code and file.exists():  # The record is lost, and the file may be better.
+            file.rename(file.with_stem(f"best-until-{time.strftime('%Y-%m-%d-%H%M%S')}"))
+        write_atomically(file, f"{header}\n{source}".encode())
         progress.save(BestCode(code, in_order, name=lab.name))
 
 

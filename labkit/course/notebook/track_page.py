@@ -24,7 +24,7 @@ from labkit.course.files.stage_texts import StageText, link_to_stage, read_stage
 from labkit.course.files.work import url_of
 from labkit.course.notebook.judging import PROGRESS_INTERVAL, Output, is_in_kernel
 from labkit.course.notebook.lab_picture import playing_html
-from labkit.course.notebook.scores import best_code_path
+from labkit.course.notebook.scores import best_code_file
 from labkit.course.notebook.track import Track
 from labkit.display import STYLE, Card, markup
 from labkit.engine.trace.descriptions import join_names
@@ -56,8 +56,8 @@ class Stop(NamedTuple):
 
     Attributes:
         state: "done", "here", "broken", "skipped" or "open". It is also a CSS class.
-        label: What is written on it.
-        title: Its heading and its state, in words.
+        label: What is written on the stop.
+        title: The stage's heading and its state, in words.
     """
 
     state: str
@@ -105,7 +105,7 @@ class TrackPage:
     def __init__(self, lab: Lab, track: Track):
         self.is_unchanged = False
         self._track = track
-        self._best_code_url = url_of(lab.root / best_code_path(lab), Path.cwd())
+        self._best_code_url = url_of(best_code_file(lab), Path.cwd())
         self._headings = dict(enumerate(track.exercise.track, start=1))
         self._texts = read_stage_texts(lab)
         self._first_stage = track.stage
@@ -313,6 +313,8 @@ class TrackPage:
         advice = "For the whole score, add `all_parts=True`."
         if self._shows_broken_stage():
             number = track.stage_of(part.name)
+            if number == track.position.start:  # The same call would go on where this one ends.
+                return advice
             return f'To go back to stage {number}: `check("{lab}", stage={number})`. {advice}'
         if track.stage < len(track.stages) and not track.is_skipped(track.stage):
             return f'Stuck? Go on with `check("{lab}", stage={track.stage + 1})`. {advice}'

@@ -8,9 +8,10 @@ it, and therefore a release keeps the starter in a file of its own.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
 from labkit.catalog import Lab, cells
-from labkit.course.program.definitions import Cell, Import, Statement
+from labkit.course.program.definitions import Cell, Import, Statement, statements
 
 STARTER_FILE = "starter.txt"  # not a module, because it runs only after the given code
 # Matches a gap that the learner has not filled: in a function, a list or a string.
@@ -42,6 +43,14 @@ class Starter:
 
     def __contains__(self, statement: Statement) -> bool:
         return statement.tree_without_docstrings in self._trees
+
+    def is_all_of(self, sources: Iterable[str]) -> bool:
+        """Return whether some code has nothing but the starter's statements and imports."""
+        return all(
+            statement in self or isinstance(statement.code, Import)
+            for source in sources
+            for statement in statements(source)
+        )
 
     def untouched_in(self, cell: Cell) -> set[Statement]:
         """Return the starter's definitions in a cell, unless the learner has changed any of them.

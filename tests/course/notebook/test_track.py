@@ -1,8 +1,11 @@
 """What `check` shows in a lab with stages. test_track_property.py tests that it is true."""
 
 import json
+import os
+import shutil
 import sys
 from collections.abc import Iterator
+from unittest.mock import patch
 
 import pytest
 
@@ -231,6 +234,20 @@ def test_the_start_page_names_lost_points_until_they_are_back(student):
         student.check()
         for page in student.kernel.run("overview()")._repr_mimebundle_().values():
             assert ("earned more in" in page and "my-code/first/best.py" in page) == has_note
+
+
+def test_kept_code_survives_the_loss_of_the_progress_and_another_learner(student, tmp_path):
+    student.write()
+    student.check()
+    best_code = student.best_file.read_text()
+    student.write("safe wrong")
+    with patch.dict(os.environ, {progress.FOLDER_VARIABLE: str(tmp_path)}):
+        student.check()
+    assert student.best_file.read_text() == best_code
+
+    shutil.rmtree(student.lab.root / progress.FOLDER)
+    student.check()
+    assert best_code in [file.read_text() for file in student.best_file.parent.iterdir()]
 
 
 @pytest.mark.usefixtures("subprocesses")

@@ -11,9 +11,10 @@ import pytest
 
 from labkit.authoring.exercise import ADVERSARY_HEADING, OTHER_PARTS_HEADING
 from labkit.catalog import cells
+from labkit.course.program.starter import Starter
 from labkit.grade.grades import Grade, GradingResult, Job, PartGrade
 from labkit.grade.gradescope import autograder
-from labkit.grade.judging.grader import grade, graded_program, is_untouched
+from labkit.grade.judging.grader import grade, graded_program
 from labkit.grade.results.marks import Mark
 from labkit.grade.sandboxing.sandbox import probe
 from labkit.grade.stages import (
@@ -102,7 +103,7 @@ def test_only_the_starter_is_untouched(lab: str) -> None:
         (suite.solution, False),
     ):
         program = graded_program(suite.exercise, notebook_with(lab, code))
-        assert is_untouched(program, COURSE.lab(lab)) == expected
+        assert Starter.of(COURSE.lab(lab)).is_all_of(program.own) == expected
 
 
 @pytest.mark.usefixtures("slow")
