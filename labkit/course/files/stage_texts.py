@@ -90,6 +90,6 @@ def _stage_text(heading: str, markdown: str, *, has_code: bool) -> StageText:
         )
     (goal,) = requirements
     if has_code:  # Its text is about those cells, and makes no sense without them.
-        link = link_to_stage(heading)
-        task = f"**{goal.removesuffix('.')}.**\n\nThis stage has its own instructions and cells, under {link}."
+        pointer = f"This stage has its own instructions and cells, under {link_to_stage(heading)}."
+        task = f"**{goal.removesuffix('.')}.**\n\n{pointer}"
     return StageText(task=task, goal=goal, hints=tuple(_HINT.findall(markdown)))
