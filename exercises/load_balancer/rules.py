@@ -269,10 +269,9 @@ def _check_refusal(past: Past, balancer: str, order: Order) -> Violation | None:
         free_servers = [server for server in free_servers if orders.trusted(past, server)]
     if not free_servers:
         return None
-    text = (
-        f"{balancer} rejected {order}, although {free_servers[0]}, which was healthy, had only "
-        f"{orders.open[balancer][free_servers[0]]} open orders"
-    )
+    open_count = orders.open[balancer][free_servers[0]]
+    load = "1 open order" if open_count == 1 else f"{open_count} open orders"
+    text = f"{balancer} rejected {order}, although {free_servers[0]} was healthy, and had {load}"
     hint = f"Reject an order only if every healthy server has at least {MIN_CAPACITY} open orders"
     evidence = order.cite_story(past)[:2] + _cite_attempts(past, free_servers[0], count=1)
     return Violation(text, [balancer, free_servers[0]], hint, "needless-refusal", evidence=evidence)

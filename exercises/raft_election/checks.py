@@ -356,7 +356,7 @@ def _reconnect_to_followers(s: Scenario, old_leader: str, new_leader: str) -> No
         lambda: s.state(old_leader)["role"] != "leader",
         STEP_DOWN_TIME,
         expecting="the old leader steps down",
-        hint=f"{old_leader} cannot reach the new leader, but it reaches the other servers",
+        hint=f"{old_leader} cannot reach its successor {new_leader}, but it reaches the others",
         waiting=[old_leader],
     )
 

@@ -90,7 +90,13 @@ def solved() -> bool:
     return bool(os.environ.get("LABKIT_SOLVED"))
 
 
-class _FormulaDrawingRenderer(mistune.HTMLRenderer):
+class _Renderer(mistune.HTMLRenderer):
+    def link(self, text: str, url: str, title: str | None = None) -> str:
+        # JupyterLab finds no heading by an address in which an apostrophe is encoded.
+        return super().link(text, url.replace("%27", "'"), title)
+
+
+class _FormulaDrawingRenderer(_Renderer):
     def inline_math(self, tex: str) -> str:
         return formula_html(tex)
 
@@ -102,7 +108,7 @@ _PLUGINS = ["math", "table", "strikethrough"]
 # The text is the course's own, and may contain any HTML. So mistune's filter of addresses would
 # protect nobody, and it rejects some kinds of pasted image.
 _markdown = mistune.create_markdown(
-    renderer=mistune.HTMLRenderer(escape=False, allow_harmful_protocols=True), plugins=_PLUGINS
+    renderer=_Renderer(escape=False, allow_harmful_protocols=True), plugins=_PLUGINS
 )
 _markdown_with_drawn_formulas = mistune.create_markdown(
     renderer=_FormulaDrawingRenderer(escape=False, allow_harmful_protocols=True), plugins=_PLUGINS

@@ -43,7 +43,7 @@ def read_stage_texts(lab: Lab) -> dict[str, StageText]:
         return {}
 
 
-def link_to_stage(heading: str) -> str:
+def link_to_heading(heading: str) -> str:
     """Return a Markdown link to a heading in the same notebook."""
     anchor = heading.replace(" ", "-")  # as Jupyter names it
     return f"[{heading}](<#{anchor}>)"
@@ -90,6 +90,8 @@ def _stage_text(heading: str, markdown: str, *, has_code: bool) -> StageText:
         )
     (goal,) = requirements
     if has_code:  # Its text is about those cells, and makes no sense without them.
-        pointer = f"This stage has its own instructions and cells, under {link_to_stage(heading)}."
+        pointer = (
+            f"This stage has its own instructions and cells, under {link_to_heading(heading)}."
+        )
         task = f"**{goal.removesuffix('.')}.**\n\n{pointer}"
     return StageText(task=task, goal=goal, hints=tuple(_HINT.findall(markdown)))

@@ -44,10 +44,13 @@ class BestCode(progress.Record, frozen=True):
     Attributes:
         code: The program's digest.
         shares: The fraction of its points that the program has earned in each judged part.
+        labels: What the learner calls each part, such as "stage 2". With them, the start page need
+            not load the lab.
     """
 
     code: str
     shares: dict[str, float]
+    labels: dict[str, str]
 
 
 def record(lab: Lab, result: ExerciseResult, program: Program, notebook: Container[str]) -> None:
@@ -97,10 +100,11 @@ def setback(lab: Lab) -> str:
     if best is None:
         return ""
     shares = recorded_shares(lab.name)
-    names = [f"`{name}`" for name, share in best.shares.items() if shares.get(name, 1) < share]
-    if not names:
+    lost_names = [name for name, share in best.shares.items() if shares.get(name, 1) < share]
+    labels = list(dict.fromkeys(best.labels[name] for name in lost_names))
+    if not labels:
         return ""
-    parts = join_names(names) if len(names) <= MAX_NAMED_PARTS else f"{len(names)} parts"
+    parts = join_names(labels) if len(labels) <= MAX_NAMED_PARTS else f"{len(lost_names)} parts"
     return (
         f"Your earlier code earned more in {parts}. To get it back, copy it from "
         f"`{short_path(best_code_file(lab), lab.root)}` into your notebook."
@@ -125,7 +129,7 @@ def _best_code(lab: Lab) -> BestCode | None:
 def _keep_if_best(lab: Lab, exercise: Exercise, program: Program) -> None:
     code = program.digest
     shares = {score.key: score.share for score in _scores(lab.name) if score.code == code}
-    best = _best_code(lab) or BestCode(code="", shares={}, name=lab.name)
+    best = _best_code(lab) or BestCode(code="", shares={}, labels={}, name=lab.name)
     if best.code == code:
         shares = best.shares | shares
     elif _points(exercise, shares) <= _points(exercise, best.shares):
@@ -140,7 +144,14 @@ def _keep_if_best(lab: Lab, exercise: Exercise, program: Program) -> None:
         if not best.code and file.exists():  # The record is lost, and the file may be better.
             file.rename(file.with_stem(f"best-until-{time.strftime('%Y-%m-%d-%H%M%S')}"))
         write_atomically(file, f"{header}\n{source}".encode())
-        progress.save(BestCode(code, in_order, name=lab.name))
+        progress.save(BestCode(code, in_order, _labels(exercise), name=lab.name))
+
+
+def _labels(exercise: Exercise) -> dict[str, str]:
+    labels = {part.name: f"`{part.name}`" for part in exercise.parts}
+    for number, names in enumerate(exercise.stages.values(), start=1):
+        labels |= dict.fromkeys(names, f"stage {number}")
+    return labels
 
 
 def _points(exercise: Exercise, shares: Mapping[str, float]) -> float:

@@ -20,7 +20,7 @@ from labkit.authoring.survived import Survived
 from labkit.catalog import Lab
 from labkit.check import Violation
 from labkit.course.files.sealed import rendered
-from labkit.course.files.stage_texts import StageText, link_to_stage, read_stage_texts
+from labkit.course.files.stage_texts import StageText, link_to_heading, read_stage_texts
 from labkit.course.files.work import url_of
 from labkit.course.notebook.judging import PROGRESS_INTERVAL, Output, is_in_kernel
 from labkit.course.notebook.lab_picture import playing_html
@@ -34,10 +34,13 @@ from labkit.view.assets import script_element
 from labkit.view.kernel import shell
 
 PICTURE_WIDTH = 640  # in pixels; it leaves room for the task beside it
+# A smaller picture would leave out so many changes that it lags behind its captions.
+MAX_PICTURE_BYTES = 120_000
 # A longer run cannot be followed in ten seconds, so its picture begins at the last fault,
 MAX_PICTURED_EVENTS = 1500
 # or, without one, this many virtual seconds before the violation.
 SECONDS_BEFORE_VIOLATION = 0.5
+HAND_IN_HEADING = "Hand it in"  # as in the template of a lab
 
 _LAST_GOAL = "Keep every rule under all faults of the system model"
 _LAST_STAGE = StageText(
@@ -46,8 +49,8 @@ _LAST_STAGE = StageText(
     goal=_LAST_GOAL,
 )
 _INTERRUPTED = (
-    "You have interrupted the check. The stages with a tick are recorded, and the others may still "
-    "fail. Run this cell again to go on."
+    "You have interrupted the check. The points so far are recorded, and the other stages may "
+    "still fail. Run this cell again to go on."
 )
 
 
@@ -96,14 +99,9 @@ class TrackResult(ExerciseResult):
 
 
 class TrackPage:
-    """The outputs of one check of a `Track`. It is that track's `Watcher`.
-
-    Attributes:
-        is_unchanged: Whether the code is the same as in the last check.
-    """
+    """The outputs of one check of a `Track`. It is that track's `Watcher`."""
 
     def __init__(self, lab: Lab, track: Track):
-        self.is_unchanged = False
         self._track = track
         self._best_code_url = url_of(best_code_file(lab), Path.cwd())
         self._headings = dict(enumerate(track.exercise.track, start=1))
@@ -244,19 +242,23 @@ class TrackPage:
         warnings = [result.version_warning, result.unrun_edit]
         if track.is_interrupted:
             warnings.append(_INTERRUPTED)
-        notes = list(result.notes)
-        broken_parts = [
-            track.failure_in(number) for number in filter(track.is_broken, track.stages)
-        ]
-        first_broken = next(filter(None, broken_parts), None)
-        if first_broken and not self._shows_broken_stage():
-            notes.insert(
-                0,
-                f"Stage {track.stage_of(first_broken.name)} passed before, and fails now. "
-                f"{sentence(first_broken.message)} For its replay: "
-                f"`{result_view.call_for_part(first_broken, result)}`",
-            )
-        return list(filter(None, warnings)), [sentence(note) for note in notes]
+        notes = [self._note_on_earlier_stages(result), *map(sentence, result.notes)]
+        return list(filter(None, warnings)), list(filter(None, notes))
+
+    def _note_on_earlier_stages(self, result: ExerciseResult) -> str:
+        """Name an earlier stage that fails, unless its failure is the one that is shown."""
+        track = self._track
+        if self._shows_broken_stage():
+            return ""
+        failures = {number: track.failure_in(number) for number in range(1, track.stage)}
+        for number, part in failures.items():
+            if part and track.is_broken(number):
+                call = result_view.call_for_part(part, result)
+                return f"Stage {number} no longer passes. {_verdict(part)} To replay it: `{call}`."
+        for number, part in failures.items():
+            if part and part.is_incorrect and track.shown:
+                return f"Stage {number} still fails. Its bug may also cause the failure below."
+        return ""
 
     def _shows_broken_stage(self) -> bool:
         track = self._track
@@ -268,7 +270,7 @@ class TrackPage:
         if number > len(self._track.exercise.stages):
             return _LAST_STAGE
         heading = self._headings[number]
-        without_file = StageText(task=f"See {link_to_stage(heading)}.", goal=heading)
+        without_file = StageText(task=f"See {link_to_heading(heading)}.", goal=heading)
         return self._texts.get(heading, without_file)
 
     def _stage_with_failure(self, result: ExerciseResult) -> Card:
@@ -284,22 +286,19 @@ class TrackPage:
         advice = self._advice(part)
         failure_html = result_view.failure_html(part, result, advice=advice)
         if track.is_arrival and not self._shows_broken_stage():
-            run = part.counterexample
-            message = sentence(result.slip or part.message)
-            if run is not None and not result.slip:
-                message = sentence(run.violation.message, run.picture["nodes"])
-            html = self._briefing_html(text, message, run, failure_html)
+            message = sentence(result.slip) if result.slip else _verdict(part)
+            html = self._briefing_html(text, message, part.counterexample, failure_html)
             introduction = f"{self._briefing_heading()}: {text.task}"
         else:
-            label = "Your code is unchanged. Goal:" if self.is_unchanged else "Goal:"
+            label = "Goal:"
             if self._shows_broken_stage():
                 number = track.stage_of(part.name)
-                label = f"Stage {number} passed before, and fails now. Your goal is still:"
+                label = f"Stage {number} no longer passes. Your goal is still:"
                 if (
                     text is _LAST_STAGE
                 ):  # That has no hints, so those of the broken stage help more.
                     text = self._text(number)
-                    label = f"Stage {number} passed before, and fails now. Its goal:"
+                    label = f"Stage {number} no longer passes. Its goal:"
             html = self._goal_html(label, text) + failure_html
             introduction = f"{label} {sentence(text.goal)}"
 
@@ -316,15 +315,15 @@ class TrackPage:
             if number == track.position.start:  # The same call would go on where this one ends.
                 return advice
             return f'To go back to stage {number}: `check("{lab}", stage={number})`. {advice}'
-        if track.stage < len(track.stages) and not track.is_skipped(track.stage):
+        # The adversary does not run after a bug, so only a cost can be skipped to reach it.
+        last_stage = len(track.exercise.stages) if part.is_incorrect else len(track.stages)
+        if track.stage < last_stage and not track.is_skipped(track.stage):
             return f'Stuck? Go on with `check("{lab}", stage={track.stage + 1})`. {advice}'
         return advice
 
     def _briefing_heading(self) -> str:
         if self._track.is_skipped(self._track.stage):
             return "Back to a stage that you have skipped"
-        if self.is_unchanged:
-            return "Your code is unchanged. Your task"
         return "Your next task" if self._track.won else "Your task"
 
     def _briefing_html(
@@ -349,17 +348,24 @@ class TrackPage:
         return _render("goal", label=label, goal=rendered(sentence(text.goal)), folds=folds)
 
 
+def _verdict(part: PartResult) -> str:
+    """Say what went wrong, without the rule's name, which would read like the opposite."""
+    if part.counterexample is None:
+        return sentence(part.message)
+    return sentence(part.counterexample.violation.message, part.counterexample.picture["nodes"])
+
+
 def _ending(result: ExerciseResult) -> Card:
     """Return what stands below the track if no failure does."""
     if not result.passed:
         return Card(html="", text="")
-    steps = ["To hand in your work, save the notebook, and run the cell with `submit` below."]
+    steps = [f"Save the notebook, and run the cell under {link_to_heading(HAND_IN_HEADING)}."]
     if result.survived is not None:
         steps.append(result_view.pointer_to_why(result))
     remarks = list(filter(None, [result.retried, result.output_note, result.score_note]))
     html = _render(
         "ending",
-        steps=steps,
+        steps=map(rendered, steps),
         next_link=result.next_link,
         remarks=remarks,
         parts=result_view.folded_parts_html(result),
@@ -375,7 +381,7 @@ def _picture_html(run: Counterexample) -> str:
         fault_times = [fault.time for fault in run.faults if 0 < fault.time < violation.time]
         start = max(fault_times, default=max(0.0, violation.time - SECONDS_BEFORE_VIOLATION))
     replay = run.view(title="Your code, as it is now", start=start)
-    return playing_html(replay.opening(width=PICTURE_WIDTH).html())
+    return playing_html(replay.opening(width=PICTURE_WIDTH, max_bytes=MAX_PICTURE_BYTES).html())
 
 
 def _render(view: str, **values: Any) -> str:

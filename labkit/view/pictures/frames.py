@@ -49,7 +49,7 @@ def frame(data: dict[str, Any], scene: Scene) -> Picture:
     return svg.card(drawing, FRAME_WIDTH, f"{footage.title}: {scene.sentence()}")
 
 
-def opening(footage: Footage, width: int) -> Picture:
+def opening(footage: Footage, width: int, max_bytes: int) -> Picture:
     """Draw a run in motion, below its title and above its captions."""
     clock = pace(footage)
     title = svg.paragraph(footage.title, MARGIN, width - 2 * MARGIN, TITLE_SIZE, bold=True)
@@ -60,7 +60,7 @@ def opening(footage: Footage, width: int) -> Picture:
         drawing = svg.stack([title, stage, _subtitles(captions, width)], gap=4)
         alt = " ".join([footage.title, *(beat.sentence for _, beat, _ in captions)])
         picture = svg.card(drawing, width, alt, KEYFRAMES)
-        if len(picture.svg.encode()) <= MAX_OPENING_BYTES:
+        if len(picture.svg.encode()) <= max_bytes:
             break
     return picture
 

@@ -67,9 +67,9 @@ def start_page(student: Student) -> str:
 STORIES = {
     "the task on arrival, and the goal after an edit": [
         ("lean wrong", None, ">....", "Your task: This is task 1", "no done", "no unchanged"),
-        ("lean wrong", None, ">....", "Your code is unchanged. Your task: This is task 1"),
+        ("lean wrong", None, ">....", "unchanged", "Your task: This is task 1"),
         ("lean slow", None, ">....", "Goal: Reach goal 1", "no This is task", "no unchanged"),
-        ("lean slow", None, ">....", "Your code is unchanged. Goal: Reach goal 1"),
+        ("lean slow", None, ">....", "unchanged", "Goal: Reach goal 1"),
     ],
     "a banner for each first win": [
         ("safe wrong", None, "✓>...", "✓ Stage 1 done", "+2", "Your next task: This is task 2"),
@@ -79,9 +79,16 @@ STORIES = {
     ],
     "a broken stage": [
         ("polite wrong", None, "✓✓>..", "Reach goal 3"),
-        ("lean wrong", None, "✗✓>..", "Stage 1 passed before", "Reach goal 3", "no points so far"),
-        ("lean wrong, polite wrong", None, "✗✓>..", "Stage 1 passed before", "is polite wrong"),
-        ("polite wrong", None, "✓✓>..", "no done", "no passed before"),
+        (
+            "lean wrong",
+            None,
+            "✗✓>..",
+            "Stage 1 no longer passes",
+            "Reach goal 3",
+            "no points so far",
+        ),
+        ("lean wrong, polite wrong", None, "✗✓>..", "Stage 1 no longer passes", "is polite wrong"),
+        ("polite wrong", None, "✓✓>..", "no done", "no no longer passes"),
     ],
     "skipping, and the return to the skipped stage": [
         ("safe wrong, polite wrong", None, "✓>...", 'check("first", stage=3)'),
