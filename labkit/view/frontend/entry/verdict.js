@@ -5,6 +5,9 @@
  */
 import { bringIntoView, isInRunningCell } from "../base/scrolling.js";
 
+/** After a jump, JupyterLab has measured the cells around the target within this time. */
+const SETTLE_MILLISECONDS = 400;
+
 /**
  * Show a step in the verdict's replay when the learner clicks its number.
  * @param {HTMLElement} verdict
@@ -21,8 +24,23 @@ function linkSteps(verdict) {
   });
 }
 
+/**
+ * Follow a link to a heading of the notebook twice. JupyterLab scrolls by the estimated heights of
+ * the cells that it has not shown yet, so its first attempt can miss by more than a screen.
+ * @param {HTMLElement} verdict
+ */
+function linkHeadings(verdict) {
+  verdict.addEventListener("click", ({ target, isTrusted }) => {
+    const link = target instanceof Element ? target.closest('a[href^="#"]') : null;
+    if (isTrusted && link instanceof HTMLElement) {
+      setTimeout(() => link.click(), SETTLE_MILLISECONDS);
+    }
+  }, { capture: true });
+}
+
 const verdict = document.currentScript?.parentElement;
 if (verdict) {
   linkSteps(verdict);
+  linkHeadings(verdict);
   if (isInRunningCell(verdict)) bringIntoView(verdict);
 }
