@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
-from labkit.authoring.exercise import ADVERSARY_HEADING, OTHER_PARTS_HEADING, Exercise
+from labkit.authoring.exercise import ADVERSARY_HEADING, Exercise
 from labkit.grade.grades import Grade, PartGrade
 
 # Where a student can be, besides a stage.
@@ -28,7 +28,7 @@ class StageGrade:
     @property
     def is_numbered(self) -> bool:
         """Whether it is one of the stages that the lab declares."""
-        return self.heading not in (OTHER_PARTS_HEADING, ADVERSARY_HEADING)
+        return self.heading != ADVERSARY_HEADING
 
     @property
     def passed(self) -> bool:

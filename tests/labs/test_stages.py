@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 
 from labkit import LabkitError
-from labkit.authoring.parts import Adversary
 from labkit.authoring.result import ExerciseResult
 from labkit.authoring.result_view import result_text
 from labkit.authoring.variants import patched
@@ -56,10 +55,7 @@ def test_each_lab_with_stages_has_their_edits() -> None:
 
 
 @pytest.mark.parametrize("lab", STAGED_LABS)
-def test_the_stages_cover_all_scripted_parts_and_one_check_follows_the_code(lab: str) -> None:
-    exercise = lab_suite(lab).exercise
-    staged_names = [name for names in exercise.stages.values() for name in names]
-    assert staged_names == [part.name for part in exercise.parts if not isinstance(part, Adversary)]
+def test_the_check_stands_directly_under_the_code(lab: str) -> None:
     roles = [cells.role(cell) for cell in cells.read(COURSE.lab(lab).solved).cells]
     cells_from_code_to_check = roles[roles.index("solution") : roles.index("check")]
     assert set(cells_from_code_to_check) == {"solution"}
@@ -135,7 +131,7 @@ def test_an_unknown_stage_is_refused(lab: str, options: dict, problem: str) -> N
         check(lab, **options)
 
 
-@pytest.mark.parametrize("parts", ["store", (), ("stroe",), ("server", "store")])
+@pytest.mark.parametrize("parts", ["store", (), ("stroe",), ("server", "store"), ("store",)])
 def test_a_stage_takes_the_next_parts(parts: tuple[str, ...]) -> None:
     with pytest.raises(LabkitError, match="in their order"):
         replace(lab_suite("rpc").exercise, stages={"first": parts})

@@ -19,10 +19,7 @@ from labkit.authoring.shared_state import SharedState, sample_runs, shared_state
 from labkit.authoring.survived import Survived
 from labkit.catalog import CourseError
 from labkit.check import Violation
-from labkit.course.program.answer import (
-    ClassFinder,
-    Find,
-)
+from labkit.course.program.answer import ClassFinder, Find
 from labkit.course.program.assembly import Program
 from labkit.debugger.cell_files import known_to_debugger
 from labkit.display import Card, markup
@@ -41,7 +38,7 @@ from labkit.view.kernel import shell
 
 # The shortest time between two updates of the progress bar, in seconds. Each update is a message
 # to the browser, and a run may take only milliseconds.
-PROGRESS_INTERVAL = 0.25
+_PROGRESS_INTERVAL = 0.25
 
 _PROGRESS_HTML = """
 <p>
@@ -224,9 +221,15 @@ class Output:
 
     def __init__(self) -> None:
         self._handle: Any = None
+        self._last_update = 0.0
+
+    def is_due(self, runs_done: int) -> bool:
+        """Return whether to show the progress: when a part begins, and then at intervals."""
+        return runs_done == 0 or time.monotonic() >= self._last_update + _PROGRESS_INTERVAL
 
     def show(self, card: Card) -> None:
         """Add the output to the cell, or replace its content."""
+        self._last_update = time.monotonic()
         if self._handle is not None:
             self._handle.update(card)
         elif is_in_kernel():
@@ -245,17 +248,14 @@ class _ProgressDisplay:
 
     def __init__(self, part_names: list[str]):
         self._part_names = part_names
-        self._last_update = 0.0
         self._finished_parts: dict[str, PartResult] = {}
         self._progress_html = ""
         self._violation_html = ""
         self._output = Output()
 
     def update(self, part: Part, done: int, total: int) -> None:
-        is_new_part = done == 0
-        if not is_new_part and time.monotonic() < self._last_update + PROGRESS_INTERVAL:
+        if not self._output.is_due(done):
             return
-        self._last_update = time.monotonic()
         html = markup(
             _PROGRESS_HTML,
             number=self._part_names.index(part.name) + 1,

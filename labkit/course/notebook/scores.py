@@ -46,15 +46,34 @@ class BestCode(progress.Record, frozen=True):
         shares: The fraction of its points that the program has earned in each judged part.
         labels: What the learner calls each part, such as "stage 2". With them, the start page need
             not load the lab.
+        version: The versions of labkit and of the lab that judged it.
+        is_deep: Whether `submit` has judged it, with as many runs as the grader.
     """
 
     code: str
     shares: dict[str, float]
     labels: dict[str, str]
+    version: str = ""
+    is_deep: bool = False
 
 
-def record(lab: Lab, result: ExerciseResult, program: Program, notebook: Container[str]) -> None:
-    """Record the parts that were judged in the notebook with these globals."""
+def record(
+    lab: Lab,
+    result: ExerciseResult,
+    program: Program,
+    notebook: Container[str],
+    *,
+    is_deep: bool = False,
+) -> None:
+    """Record the parts that were judged in the notebook with these globals.
+
+    Args:
+        lab: The lab.
+        result: The result of the parts.
+        program: The code that was judged.
+        notebook: The notebook's globals.
+        is_deep: Whether there were as many runs as in the grader.
+    """
     if not is_notebook(notebook):
         return  # An audit or a test is not a learner's progress.
     exercise = load(lab.name)
@@ -71,10 +90,11 @@ def record(lab: Lab, result: ExerciseResult, program: Program, notebook: Contain
         if not part.is_open and part.status != "undecided":
             share = part.points / part.max if part.max else float(part.passed)
             share = min(share, limits.get(part.name, 1.0))
-            score = PartScore(share, code, version, name=lab.name, key=part.name)
+            is_rare = not (part.is_standard or part.charged_by)
+            score = PartScore(share, code, version, is_rare, name=lab.name, key=part.name)
             progress.save_if_in_notebook(score, notebook)
     if progress.is_kept():
-        _keep_if_best(lab, exercise, program)
+        _keep_if_best(lab, exercise, program, version, is_deep)
 
 
 def recorded_shares(lab: str) -> dict[str, float]:
@@ -99,14 +119,22 @@ def setback(lab: Lab) -> str:
     best = _best_code(lab)
     if best is None:
         return ""
-    shares = recorded_shares(lab.name)
-    lost_names = [name for name, share in best.shares.items() if shares.get(name, 1) < share]
-    labels = list(dict.fromkeys(best.labels[name] for name in lost_names))
-    if not labels:
+    scores = {score.key: score for score in _scores(lab.name)}
+    losses = [
+        scores[name]
+        for name, share in best.shares.items()
+        if name in scores and scores[name].share < share
+    ]
+    if not losses:
         return ""
-    parts = join_names(labels) if len(labels) <= MAX_NAMED_PARTS else f"{len(lost_names)} parts"
+
+    labels = list(dict.fromkeys(best.labels[score.key] for score in losses))
+    parts = join_names(labels) if len(labels) <= MAX_NAMED_PARTS else f"{len(losses)} parts"
+    caveat = ""
+    if any(score.is_rare or score.version != best.version for score in losses):
+        caveat = ", but in other runs, so it may have the same bug"
     return (
-        f"Your earlier code earned more in {parts}. To get it back, copy it from "
+        f"Your earlier code earned more in {parts}{caveat}. To get it back, copy it from "
         f"`{short_path(best_code_file(lab), lab.root)}` into your notebook."
     )
 
@@ -126,14 +154,21 @@ def _best_code(lab: Lab) -> BestCode | None:
     return progress.load(BestCode, lab.name) if best_code_file(lab).is_file() else None
 
 
-def _keep_if_best(lab: Lab, exercise: Exercise, program: Program) -> None:
+def _keep_if_best(
+    lab: Lab, exercise: Exercise, program: Program, version: str, is_deep: bool
+) -> None:
     code = program.digest
     shares = {score.key: score.share for score in _scores(lab.name) if score.code == code}
     best = _best_code(lab) or BestCode(code="", shares={}, labels={}, name=lab.name)
     if best.code == code:
         shares = best.shares | shares
-    elif _points(exercise, shares) <= _points(exercise, best.shares):
-        return
+        is_deep = is_deep or (best.is_deep and best.version == version)
+    else:
+        # Equal points are worth more under the present checks, or after the grader's further runs.
+        rank = (_points(exercise, shares), True, is_deep)
+        best_rank = (_points(exercise, best.shares), best.version == version, best.is_deep)
+        if rank <= best_rank or not any(shares.values()):
+            return
 
     header = _BEST_HEADER.format(lab=lab.name, points=_points(exercise, shares), max=exercise.max)
     cells = [Cell.parse(lab.name, source) for source in program.own]
@@ -144,7 +179,16 @@ def _keep_if_best(lab: Lab, exercise: Exercise, program: Program) -> None:
         if not best.code and file.exists():  # The record is lost, and the file may be better.
             file.rename(file.with_stem(f"best-until-{time.strftime('%Y-%m-%d-%H%M%S')}"))
         write_atomically(file, f"{header}\n{source}".encode())
-        progress.save(BestCode(code, in_order, _labels(exercise), name=lab.name))
+        progress.save(
+            BestCode(
+                code=code,
+                shares=in_order,
+                labels=_labels(exercise),
+                version=version,
+                is_deep=is_deep,
+                name=lab.name,
+            )
+        )
 
 
 def _labels(exercise: Exercise) -> dict[str, str]:

@@ -12,7 +12,7 @@ from typing import Any, Protocol
 
 from labkit.authoring.earlier_failures import Retrials
 from labkit.authoring.exercise import Exercise, without_points
-from labkit.authoring.parts import Adversary, AnyPart, Part
+from labkit.authoring.parts import AnyPart, Part
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.check import Violation
 from labkit.course.notebook import progress
@@ -20,19 +20,21 @@ from labkit.course.notebook.judging import Judging
 
 
 class Position(progress.Record, frozen=True):
-    """Where the last check of the lab called `name` ended. No tick or point depends on it.
+    """Where a check of the lab called `name` has ended. No tick or point depends on it.
+
+    `key` is that check's argument `stage`, because a notebook may have several such cells.
 
     Attributes:
         stage: The stage on which the learner is working.
-        start: The argument `stage` of that check.
         cleared: The stages that have ever been finished.
         first_code: The digest of the program with which the learner arrived at `stage`.
+        last_code: The digest of the program that was checked.
     """
 
     stage: int = 1
-    start: int | None = None
     cleared: frozenset[int] = frozenset()
     first_code: str = ""
+    last_code: str = ""
 
 
 class Watcher(Protocol):
@@ -53,7 +55,6 @@ class Track:
 
     Args:
         exercise: The whole lab.
-        before: Where the last check ended, if there was one.
         start: The first stage whose failure stops the check. By default, that is stage 1.
         defined_names: The learner's names whose cells have run.
 
@@ -66,18 +67,27 @@ class Track:
         is_interrupted: Whether the learner has interrupted the check.
     """
 
+    # The arguments of `check`. A track is also shown for code that cannot be checked.
+    _judging: Judging
+    _retrials: Retrials
+    _watcher: Watcher
+    _before_search: Callable[[], None]
+
     def __init__(
         self,
         exercise: Exercise,
-        before: Position | None,
         *,
         start: int | None,
         defined_names: Collection[str],
     ):
         self.exercise = exercise
         self.stages = dict(enumerate(exercise.track.values(), start=1))
-        self._before = before or Position(name=exercise.name)
-        self._start = start
+        self._start = start or 1
+        key = str(start or "")
+        positions = [item for item in progress.load_all(Position) if item.name == exercise.name]
+        first_position = Position(self._start, name=exercise.name, key=key)
+        self._before = next((item for item in positions if item.key == key), first_position)
+        self._cleared_before = frozenset().union(*(item.cleared for item in positions))
         self._defined_names = defined_names
         self._parts: dict[str, PartResult] = {}
         # For each stage that has been judged, the parts to whose costs its runs were held.
@@ -85,8 +95,9 @@ class Track:
         self._report = exercise.result([])  # has the remarks on the latest replayed stage
         self._code = ""
 
-        is_same_call = start == self._before.start and self._before.stage in self.stages
-        self.stage = self._before.stage if is_same_call else start or 1
+        # After a skipped stage was shown, the later ones must still be judged. And an update may
+        # have removed stages.
+        self.stage = min(max(self._before.stage, self._start), len(self.stages))
         self.won: list[int] = []
         self.shown: PartResult | None = None
         self.is_interrupted = False
@@ -136,9 +147,13 @@ class Track:
         """Return the number of the stage to which a part belongs."""
         return next(number for number, names in self.stages.items() if part_name in names)
 
+    def is_adversary(self, number: int) -> bool:
+        """Return whether a stage is the adversary, whose number the learner does not see."""
+        return number > len(self.exercise.stages)
+
     def is_skipped(self, number: int) -> bool:
         """Return whether the learner has asked to go on without this stage."""
-        return number < (self._start or 1)
+        return number < self._start
 
     def is_broken(self, number: int) -> bool:
         """Return whether a stage before the learner's has passed before, and fails now."""
@@ -162,11 +177,23 @@ class Track:
         return self.position.first_code == self._code
 
     @property
+    def is_unchanged(self) -> bool:
+        """Whether the same call has checked the same code last time."""
+        return self._before.last_code == self._code
+
+    @property
     def position(self) -> Position:
         """What the next check should know."""
-        has_stayed = self.stage == self._before.stage and self._before.first_code
-        first_code = self._before.first_code if has_stayed else self._code
-        return Position(self.stage, self._start, self._cleared, first_code, name=self.exercise.name)
+        before = self._before
+        has_stayed = self.stage == before.stage and before.first_code != ""
+        return Position(
+            stage=self.stage,
+            cleared=self._cleared,
+            first_code=before.first_code if has_stayed else self._code,
+            last_code=self._code,
+            name=before.name,
+            key=before.key,
+        )
 
     @property
     def failures(self) -> list[PartResult]:
@@ -189,7 +216,7 @@ class Track:
 
     @property
     def _cleared(self) -> frozenset[int]:
-        return self._before.cleared.union(self.won)
+        return self._cleared_before.union(self.won)
 
     def _is_confirmed(self, name: str) -> bool:
         """Return whether a part is judged, and no earlier stage's run can still charge it."""
@@ -228,31 +255,34 @@ class Track:
 
     def _try_stage(self) -> bool:
         """Judge the learner's stage and those before it. Return whether the check goes on."""
-        if self.missing_names(self.stage):
-            return self._stop_at(None)
-
-        stage = self._stage(self.stage)
-        is_search = isinstance(stage.parts[-1], Adversary)
-        if failure := self._repeat_search(stage) if is_search else self._judge(stage):
-            return self._stop_at(failure)
-
-        self._note_costs(self.stage)
-        self._judge_earlier_stages()
-        if is_search and not self._blocking_failure():
-            if self.exercise.skipped(stage.parts[-1], self._parts.values()):
+        failure = None
+        if not self.missing_names(self.stage):
+            failure = self._find_failure()
+            if failure is None:
                 return True
-            self._before_search()
-            if failure := self._judge(self._stage(self.stage)):
-                return self._stop_at(failure)
-        if failure := self._blocking_failure():
-            return self._stop_at(self._with_replay(failure))
-        return True
-
-    def _stop_at(self, failure: PartResult | None) -> bool:
         self.shown = failure
         self._watcher.show_stage()
         self._judge_earlier_stages()
         return False
+
+    def _find_failure(self) -> PartResult | None:
+        """Return the failure that keeps the learner at their stage, with a replay, if any does."""
+        stage = self._stage(self.stage)
+        is_adversary = self.is_adversary(self.stage)
+        failure = self._repeat_search(stage) if is_adversary else self._judge(stage)
+        if failure:
+            return failure
+
+        self._note_costs(self.stage)
+        self._judge_earlier_stages()
+        if is_adversary and not self._blocking_failure():
+            if self.exercise.skipped(stage.parts[0], self._parts.values()):
+                return None
+            self._before_search()
+            if failure := self._judge(self._stage(self.stage)):
+                return failure
+        failure = self._blocking_failure()
+        return self._with_replay(failure) if failure else None
 
     def _blocking_failure(self) -> PartResult | None:
         """Return the first failure up to the learner's stage, except in skipped stages."""
@@ -298,11 +328,11 @@ class Track:
 
         This spares the learner the wait for the stages, which otherwise precede the long search.
         """
-        adversary = stage.parts[-1].name
+        adversary = stage.parts[0].name
         failures = list(self._retrials.failures)
         if not any(failure.part == adversary for failure in failures):
             return None
-        failure = self._judge(stage.only(adversary).limited(1))
+        failure = self._judge(stage.limited(1))
         if failure is None:  # So few runs confirm nothing.
             self._retrials.failures = failures
             self._parts.pop(adversary, None)

@@ -7,14 +7,13 @@ soon as its failure is known, so that the learner can use it while the earlier s
 
 from __future__ import annotations
 
-import time
 from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from labkit.authoring import result_view
-from labkit.authoring.parts import AnyPart
+from labkit.authoring.parts import AnyPart, Part
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.survived import Survived
 from labkit.catalog import Lab
@@ -22,7 +21,7 @@ from labkit.check import Violation
 from labkit.course.files.sealed import rendered
 from labkit.course.files.stage_texts import StageText, link_to_heading, read_stage_texts
 from labkit.course.files.work import url_of
-from labkit.course.notebook.judging import PROGRESS_INTERVAL, Output, is_in_kernel
+from labkit.course.notebook.judging import Output, is_in_kernel
 from labkit.course.notebook.lab_picture import playing_html
 from labkit.course.notebook.scores import best_code_file
 from labkit.course.notebook.track import Track
@@ -42,11 +41,11 @@ MAX_PICTURED_EVENTS = 1500
 SECONDS_BEFORE_VIOLATION = 0.5
 HAND_IN_HEADING = "Hand it in"  # as in the template of a lab
 
-_LAST_GOAL = "Keep every rule under all faults of the system model"
-_LAST_STAGE = StageText(
+_ADVERSARY_GOAL = "Keep every rule under all faults of the system model"
+_ADVERSARY_TEXT = StageText(
     task="Each stage was about one kind of problem. Now the faults are combined, and the run "
-    f"shown here has found one that the stages have missed.\n\n**{_LAST_GOAL}.**",
-    goal=_LAST_GOAL,
+    f"shown here has found one that the stages have missed.\n\n**{_ADVERSARY_GOAL}.**",
+    goal=_ADVERSARY_GOAL,
 )
 _INTERRUPTED = (
     "You have interrupted the check. The points so far are recorded, and the other stages may "
@@ -109,20 +108,17 @@ class TrackPage:
         self._first_stage = track.stage
         self._track_output = Output()
         self._stage_card: Card | None = None
-        self._last_update = 0.0
         self._progress: dict[str, Any] = {}
         self._early_verdict = ""
         self._news_in_view: News | None = None
 
     def update(self, part: AnyPart, done: int, total: int) -> None:
         """Show which stage is being checked."""
-        is_new_part = done == 0
-        if not is_new_part and time.monotonic() < self._last_update + PROGRESS_INTERVAL:
+        if not self._track_output.is_due(done):
             return
-        self._last_update = time.monotonic()
         number = self._track.stage_of(part.name)
         label = f"Checking stage {number}"
-        if number > len(self._track.exercise.stages):
+        if self._track.is_adversary(number):
             label = f"{done:,} of {total:,} runs"
         self._progress = {"label": label, "done": done, "total": total}
         self._track_output.show(self._track_card())
@@ -197,7 +193,7 @@ class TrackPage:
     def _stop(self, number: int) -> Stop:
         track = self._track
         heading = self._headings[number]
-        is_numbered = number <= len(track.exercise.stages)
+        is_numbered = not track.is_adversary(number)
         if number == track.stage and not track.is_finished:
             return Stop("here", heading, f"{heading} (you are here)")
         if track.passes(number):
@@ -230,11 +226,11 @@ class TrackPage:
 
         survived = sum((part.survived for part in parts), Survived())
         feat = survived.sentence() if survived.runs else ""
-        if len(track.won) > 1:
-            return News(f"✓ Stages {join_names([*map(str, track.won)])} done", feat, gain)
-        (number,) = track.won
-        name, _, _ = self._headings[number].partition(":")
-        return News(f"✓ {name} done", feat, gain)
+        labels = [str(number) for number in track.won if not track.is_adversary(number)]
+        if not labels:
+            return News("✓ The adversary found no bug", feat, gain)
+        noun = "Stage" if len(labels) == 1 else "Stages"
+        return News(f"✓ {noun} {join_names(labels)} done", feat, gain)
 
     def _remarks(self, result: ExerciseResult) -> tuple[list[str], list[str]]:
         """Return the warnings and the notes that stand below the final track."""
@@ -256,9 +252,13 @@ class TrackPage:
                 call = result_view.call_for_part(part, result)
                 return f"Stage {number} no longer passes. {_verdict(part)} To replay it: `{call}`."
         for number, part in failures.items():
-            if part and part.is_incorrect and track.shown:
+            if part and part.is_incorrect and self._classes(part) & self._classes(track.shown):
                 return f"Stage {number} still fails. Its bug may also cause the failure below."
         return ""
+
+    def _classes(self, part: PartResult | None) -> set[str]:
+        exercise = self._track.exercise
+        return set(exercise.part(part.name).classes(exercise.nodes)) if part else set()
 
     def _shows_broken_stage(self) -> bool:
         track = self._track
@@ -267,8 +267,8 @@ class TrackPage:
     # --- The stage
 
     def _text(self, number: int) -> StageText:
-        if number > len(self._track.exercise.stages):
-            return _LAST_STAGE
+        if self._track.is_adversary(number):
+            return _ADVERSARY_TEXT
         heading = self._headings[number]
         without_file = StageText(task=f"See {link_to_heading(heading)}.", goal=heading)
         return self._texts.get(heading, without_file)
@@ -284,21 +284,17 @@ class TrackPage:
             return Card(verdict_html(html), f"Your task: {text.task}\n{message}")
 
         advice = self._advice(part)
-        failure_html = result_view.failure_html(part, result, advice=advice)
+        # A stage may have several puzzles, and only the name says which one is meant.
+        name = "" if isinstance(track.exercise.part(part.name), Part) else part.name
+        failure_html = result_view.failure_html(part, result, advice=advice, label=name)
         if track.is_arrival and not self._shows_broken_stage():
             message = sentence(result.slip) if result.slip else _verdict(part)
+            if name:
+                message = f"`{name}`: {message}"
             html = self._briefing_html(text, message, part.counterexample, failure_html)
             introduction = f"{self._briefing_heading()}: {text.task}"
         else:
-            label = "Goal:"
-            if self._shows_broken_stage():
-                number = track.stage_of(part.name)
-                label = f"Stage {number} no longer passes. Your goal is still:"
-                if (
-                    text is _LAST_STAGE
-                ):  # That has no hints, so those of the broken stage help more.
-                    text = self._text(number)
-                    label = f"Stage {number} no longer passes. Its goal:"
+            label, text = self._goal_beside(part)
             html = self._goal_html(label, text) + failure_html
             introduction = f"{label} {sentence(text.goal)}"
 
@@ -306,20 +302,32 @@ class TrackPage:
         lines += [result.retried, result.output_note, result_view.pointer_to_steps(part, result)]
         return Card(verdict_html(html), "\n".join(filter(None, [*lines, advice])))
 
+    def _goal_beside(self, part: PartResult) -> tuple[str, StageText]:
+        """Return the text whose goal and hints help with a failure, and what introduces it."""
+        track = self._track
+        number = track.stage_of(part.name)
+        if not self._shows_broken_stage():
+            return "Goal:", self._text(track.stage)
+        if part.charged_by:
+            label = f"A run of another stage exceeds the limit of stage {number}. Its goal:"
+            return label, self._text(number)
+        if track.is_adversary(track.stage):  # The adversary has no hints.
+            return f"Stage {number} no longer passes. Its goal:", self._text(number)
+        # The edit that has broken the earlier stage was made for the learner's own stage.
+        return f"Stage {number} no longer passes. Your goal is still:", self._text(track.stage)
+
     def _advice(self, part: PartResult) -> str:
         track = self._track
-        lab = track.exercise.name
+        exercise = track.exercise
         advice = "For the whole score, add `all_parts=True`."
-        if self._shows_broken_stage():
-            number = track.stage_of(part.name)
-            if number == track.position.start:  # The same call would go on where this one ends.
-                return advice
-            return f'To go back to stage {number}: `check("{lab}", stage={number})`. {advice}'
-        # The adversary does not run after a bug, so only a cost can be skipped to reach it.
-        last_stage = len(track.exercise.stages) if part.is_incorrect else len(track.stages)
-        if track.stage < last_stage and not track.is_skipped(track.stage):
-            return f'Stuck? Go on with `check("{lab}", stage={track.stage + 1})`. {advice}'
-        return advice
+        if track.is_skipped(track.stage):
+            return f"To be shown this stage first, remove `stage=` from the cell. {advice}"
+        if self._shows_broken_stage() or track.stage == len(track.stages):
+            return advice
+        next_stage = track.stage + 1
+        if track.is_adversary(next_stage) and exercise.skipped(exercise.parts[-1], [part]):
+            return advice
+        return f'Stuck? Go on with `check("{exercise.name}", stage={next_stage})`. {advice}'
 
     def _briefing_heading(self) -> str:
         if self._track.is_skipped(self._track.stage):

@@ -92,9 +92,25 @@ STORIES = {
     ],
     "skipping, and the return to the skipped stage": [
         ("safe wrong, polite wrong", None, "✓>...", 'check("first", stage=3)'),
-        ("safe wrong, polite wrong", 3, "✓s>..", "This is task 3", "no is safe wrong"),
+        (
+            "safe wrong, polite wrong",
+            3,
+            "✓s>..",
+            "This is task 3",
+            "no is safe wrong",
+            "no unchanged",
+        ),
         ("safe wrong", 3, "✓>✓✓.", "Back to a stage that you have skipped", "is safe wrong"),
+        ("safe wrong", 3, "✓>✓✓.", "remove `stage=`"),
         ("", 3, "✓✓✓✓✓", "✓ Lab complete"),
+    ],
+    "two cells with different arguments": [
+        ("safe wrong, polite wrong", None, "✓>...", "This is task 2"),
+        ("safe wrong, polite wrong", 3, "✓s>..", "This is task 3"),
+        ("safe wrong, polite wrong, quiet slow", None, "✓>...", "Goal: Reach goal 2"),
+    ],
+    "a later stage's run that exceeds an earlier stage's limit": [
+        ("safe memory", None, "✗>...", "exceeds the limit of stage 1", "Reach goal 1", "no still"),
     ],
     "a cost that a skipped stage has paid": [
         ("lean memory, safe memory, polite wrong", 2, "s✓>..", "no memory"),
@@ -203,17 +219,6 @@ def test_a_later_stages_cell_is_asked_for_when_that_stage_is_reached(student):
     assert "Run the cell that defines `Client`" in text_of(result)
 
 
-def test_a_part_beside_the_adversary_earns_nothing_from_the_repeated_search(student):
-    replace_in(student.lab.folder / "checks.py", '"Four": ("steady", "quiet"),', "")
-    replace_in(student.lab.folder / "checks.py", '"n1": "Server", "n2": "Client"', '"n1": "Server"')
-    sys.modules.pop(f"{student.lab.package}.checks", None)
-    student.write("adversary wrong")
-    student.check()
-    student.write("adversary wrong", "polite slow")
-    student.check()
-    assert "quiet" not in recorded_shares()
-
-
 def test_a_score_from_version_0_13_shows_until_the_next_check(student):
     for part in PARTS:
         progress.save(progress.PartScore(1.0, name="first", key=part))
@@ -241,6 +246,18 @@ def test_the_start_page_names_lost_points_until_they_are_back(student):
         student.check()
         for page in student.kernel.run("overview()")._repr_mimebundle_().values():
             assert ("earned more in" in page and "my-code/first/best.py" in page) == has_note
+
+
+def test_kept_code_with_a_rare_bug_is_not_praised_and_gives_way_to_the_fix(student):
+    student.write("safe rare")
+    assert student.check().passed
+    student.write("safe rare", "adversary rare")
+    student.save()
+    assert "may have the same bug" in text_of(student.submit())
+    student.write()
+    student.save()
+    assert student.submit().passed
+    assert "rare" not in student.best_file.read_text()
 
 
 def test_kept_code_survives_the_loss_of_the_progress_and_another_learner(student, tmp_path):

@@ -2,14 +2,13 @@
 
 import json
 import re
-from dataclasses import replace
 from html import unescape
 from pathlib import Path
 
 import msgspec
 import pytest
 
-from labkit.authoring.exercise import ADVERSARY_HEADING, OTHER_PARTS_HEADING
+from labkit.authoring.exercise import ADVERSARY_HEADING
 from labkit.catalog import cells
 from labkit.course.program.starter import Starter
 from labkit.grade.grades import Grade, GradingResult, Job, PartGrade
@@ -21,7 +20,6 @@ from labkit.grade.stages import (
     FINISHED,
     UNTOUCHED,
     count_stops,
-    headings_by_part,
     stop_of,
 )
 from tests.grade import echo
@@ -83,13 +81,6 @@ def test_a_student_stops_at_the_first_stage_that_does_not_pass(outcomes: str, st
     counts = count_stops([verdict])
     assert list(counts) == [UNTOUCHED, FIRST, SECOND, ADVERSARY_HEADING, FINISHED]
     assert sum(counts.values()) == (1 if stop else 0)
-
-
-def test_parts_outside_the_stages_follow_them() -> None:
-    exercise = lab_suite("rpc").exercise
-    headings = headings_by_part(replace(exercise, stages={"a loss": ("store",)}))
-    assert list(dict.fromkeys(headings.values())) == [FIRST, OTHER_PARTS_HEADING]
-    assert not headings_by_part(replace(exercise, stages={}))
 
 
 @pytest.mark.usefixtures("slow")
