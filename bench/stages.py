@@ -1,5 +1,6 @@
 """How long a learner waits for the verdict on an edit that still fails its stage."""
 
+import io
 import os
 import re
 import subprocess
@@ -67,7 +68,7 @@ def _waits(lab: Lab) -> list[Wait]:
     shell = InteractiveShell.instance()
 
     def run(*sources: str) -> None:
-        with redirect_stdout(None):
+        with redirect_stdout(io.StringIO()):
             for source in sources:
                 shell.run_cell(source, store_history=True).raise_error()
 

@@ -85,8 +85,8 @@ def test_a_correct_answer_to_a_lab_gets_full_marks(learners_course: Course) -> N
 
     run_all(notebook, path.parent)
 
-    verdict = notebook.cells[-1].outputs[-1].data["text/plain"]
-    assert "10 of 10 points" in verdict
+    track = notebook.cells[-1].outputs[0].data["text/plain"]
+    assert "10 of 10 points" in track
 
 
 @pytest.mark.parametrize("options", [["--sample"], in_audit([])], ids=["sample", "all"])

@@ -16,6 +16,7 @@ BUNDLES = [
     "widget.js",
     "replay.js",
     "loader.js",
+    "moving_picture.js",
     "host.js",
     "verdict.js",
     "why.js",

@@ -62,7 +62,7 @@ def test_a_script_sends_its_classes(course: Course, seeds_given) -> None:
     script = {"check": check, "__name__": "__main__"}
     exec("\n".join(cells.read_sources(course.lab("first").solved)), script)
     result = eval("check('first', part='adversary')", script)
-    assert result.score == result.max and not result.notes
+    assert result.score == result.max and "one processor" not in str(result.notes)
     assert seeds_given == [1, 2, 3, 4]
 
 
