@@ -76,7 +76,7 @@ def test_failure_is_shrunk_to_one_restart():
 @pytest.mark.usefixtures("slow")
 def test_check_takes_the_class_from_the_notebook():
     namespace = {"check": check}
-    with pytest.raises(LabkitError, match="has no class Server"):
+    with pytest.raises(LabkitError, match="has no class StoreNode"):
         exec("check('rpc')", namespace)
     exec(RPC.given, namespace)
     exec(RPC.solution, namespace)

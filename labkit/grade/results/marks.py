@@ -126,7 +126,7 @@ class Mark:
             reasons.append(prefix + verdict.message)
         if verdict.status == NEEDS_REVIEW:
             reasons.append(REVIEW_ADVICE)
-        if _fails_by_exceptions(verdict):
+        if verdict.score is not None and _fails_by_exceptions(verdict):
             reasons.append(
                 "no part passes, and the program raises an exception in most or all of them, so "
                 "one slip may have cost all its points. The feedback page shows the error"

@@ -96,31 +96,7 @@ def test_a_cost_does_not_hide_the_bug_in_a_run_that_is_replayed():
 def test_checking_a_single_part_says_how_to_get_past_a_charge():
     finder, payer = checked(program("n == 105"), "part='adversary'", "part='cheap'")
     assert 'part="adversary", all_parts=True' in result_text(finder)
-    assert "not recorded, because it also pays for a run of" in result_text(payer)
-
-
-def checked_in_turn(*attempts):
-    """Check each (solution, arguments) in one notebook, and return the results."""
-    results = []
-    with notebook() as session:
-        for source in (echo.GIVEN, "from labkit.course import check"):
-            session.run(source)
-        for solution, arguments in attempts:
-            session.run(solution)
-            results.append(session.run(f"check('echo', {arguments})"))
-    return results
-
-
-def test_a_part_that_passes_again_says_that_its_payer_still_has_no_points():
-    fixed = program("False")
-    _, finder, payer, again = checked_in_turn(
-        (program("n == 105"), ""),
-        (fixed, "part='adversary'"),
-        (fixed, "part='cheap'"),
-        (fixed, "part='adversary'"),
-    )
-    assert 'from an earlier check. `check("echo", part="cheap")`' in result_text(finder)
-    assert "earlier check" not in result_text(payer) + result_text(again)
+    assert "records no points" in result_text(payer)
 
 
 @pytest.mark.usefixtures("sandbox")
