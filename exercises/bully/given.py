@@ -28,7 +28,7 @@ class Pong(Message):  # the leader's reply to Ping
 class Elector(Node):
     """A node that knows its higher and lower peers, and records whom it considers the leader."""
 
-    drawn = {"label": "leader"}
+    drawn = {"watch": "leader"}
 
     def higher(self):
         return [peer for peer in self.peers if peer > self.id]

@@ -35,7 +35,7 @@ def valid(value: str) -> bool:
     return value.startswith("B")
 
 class Hasty(Node):
-    drawn = {"label": "decision", "badge": "round"}
+    drawn = {"watch": "decision"}
 
     def start(self):
         self.round = -1

@@ -53,8 +53,6 @@ class Server(Node):
     While its disk is full, every order fails immediately.
     """
 
-    drawn = {"badge": "queue"}
-
     def start(self):
         self.queue = 0
         self.active = 0

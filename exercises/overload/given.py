@@ -67,8 +67,6 @@ class Crowd(Node):
 class Database(Node):
     """Processes one order at a time, in 0.02 to 0.08 s. Its queue has no limit."""
 
-    drawn = {"badge": "queue"}
-
     def start(self):
         self.queue = 0
         self._turn = asyncio.Lock()

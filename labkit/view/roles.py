@@ -8,6 +8,7 @@ from typing import Any
 # The roles that are drawn as a leader or as a candidate.
 LEADER_ROLES = ("leader", "primary", "coordinator", "master")
 CANDIDATE_ROLES = ("candidate", "precandidate", "pre-candidate", "proposer", "campaigning")
+COLOUR_BY_ROLE = dict.fromkeys(LEADER_ROLES, "blue") | dict.fromkeys(CANDIDATE_ROLES, "amber")
 # An attribute such as `state` can hold anything, so only these values make it a role.
 _KNOWN_ROLES = (*LEADER_ROLES, *CANDIDATE_ROLES, "follower", "backup")
 

@@ -44,7 +44,7 @@ class SceneNode:
 
     @property
     def term(self) -> int | None:
-        term = self.attributes.get(self.drawn.get("term", "term"))
+        term = self.attributes.get("term")
         return term if isinstance(term, int) and not isinstance(term, bool) else None
 
     @property

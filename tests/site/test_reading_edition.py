@@ -383,7 +383,7 @@ def test_without_a_browser_nothing_is_built(
 
 
 def test_a_listing_leaves_out_how_a_class_is_drawn() -> None:
-    source = 'class Shop(Node):\n    drawn = {\n        "label": "cups"}\n\n    cups = 0'
+    source = 'class Shop(Node):\n    drawn = {\n        "watch": "cups"}\n\n    cups = 0'
     assert reading.listing(source) == "class Shop(Node):\n    cups = 0"
 
 

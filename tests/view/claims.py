@@ -411,6 +411,7 @@ REPORTS = {
     "{} sends shards {} to {}.",
     "Configuration {} begins.",
 }
+CAPTIONS["{}'s “{}” is now {}."] = CAPTIONS["{} sets {} to {}."]
 
 WHYS: dict[str, Callable[..., bool]] = {
     "Its variable “{}” is now {}.": lambda facts, name, value: CAPTIONS["{} sets {} to {}."](

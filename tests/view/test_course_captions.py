@@ -76,7 +76,7 @@ def test_a_failing_narrator_is_reported_once_and_default_captions_take_over(
     use_captions(tmp_path, monkeypatch, EXAMPLE.replace(CAPTION, wrong))
     with pytest.warns(CaptionWarning, match=reported) as warned:
         text = transcript(run_cluster().trace)
-    assert len(warned) == 1 and "Its variable “token” is now True." in text
+    assert len(warned) == 1 and "n1's “token” is now True." in text
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,6 @@ from itertools import pairwise
 import pytest
 
 from labkit import Cluster, Message, Node, on
-from labkit.errors import LabkitError
 from labkit.protocols.raft import Raft as Changeable
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Put
@@ -81,9 +80,7 @@ def elections(seed: int) -> Cluster:
 
 
 def test_attributes_that_are_minor_in_one_protocol_are_captioned_in_other_programs():
-    assert any(
-        "Its variable “heard” is now True." in sentence for sentence in sentences(played(Villager))
-    )
+    assert any("“heard” is now True." in sentence for sentence in sentences(played(Villager)))
 
 
 def test_an_unknown_program_gets_captions_for_its_attribute_changes():
@@ -141,11 +138,14 @@ def test_a_missing_reply_is_captioned_only_if_the_request_needs_one():
     class Say(Message):
         text: str
 
+    class Said(Say):
+        pass
+
     class Member(Node):
         def start(self):
             self.shown = []
 
-        @on(Say)
+        @on(Say, Said)
         def typed(self, msg, sender):
             self.shown.append(msg)
 
@@ -182,14 +182,6 @@ def test_a_client_is_not_captioned_as_a_node_of_the_protocol(name, fields, count
 def test_a_program_can_define_its_own_caption_templates():
     assert "n2 has won 1 rallies." in sentences(played(Talker))
     assert "n1: the game is over. n1's timer “note” expires." in sentences(played(Noting))
-
-
-def test_a_template_with_too_many_placeholders_is_refused():
-    class Wrong(Player):
-        drawn = {"says": {"rallies": "{} {} {}"}}
-
-    with pytest.raises(LabkitError, match="needs two placeholders"):
-        Cluster(Wrong, size=2)
 
 
 def test_a_learners_raft_gets_the_captions_of_the_reference_raft():
@@ -364,13 +356,6 @@ def test_drawings_use_the_attribute_names_of_each_program():
         story(trace, Focus(messages=lambda flight: None))["drawings"], len(trace)
     )["n2"]
     assert records["items"] == [{"text": "accepted_value = apples"}]
-    gossip = story(run("gossip", 1).trace, Focus(messages=lambda flight: None))["carries"]["n5"]
-    assert gossip == {"kind": "fill", "of": "rumours", "has": "fire"}
-    assert story(played(Player).trace)["carries"]["n1"] == {
-        "kind": "text",
-        "of": "rallies",
-        "values": [0, 1],
-    }
 
 
 @pytest.mark.usefixtures("slow")

@@ -3,16 +3,14 @@
 import pytest
 
 from labkit import Cluster, Node
-from labkit.cluster.membership import DRAWN
 from labkit.engine.trace.trace import Trace
-from labkit.errors import LabkitError
 from labkit.view import Replay
+from labkit.view.director import story
 from labkit.view.scene import moment
-from tests.harness.frontend import run_with_frontend
 
 
 class Keeper(Node):
-    drawn = {"label": "epoch", "badge": "waiting", "role": "rank", "log": "journal"}
+    drawn = {"watch": "epoch", "role": "rank", "show": ["journal"]}
 
     def start(self):
         self.rank = "leader" if self.id == "n1" else "follower"
@@ -23,19 +21,6 @@ class Keeper(Node):
 
 def drawing(value):
     return type("Odd", (Node,), {"drawn": value})
-
-
-@pytest.mark.usefixtures("nodejs")
-def test_python_and_the_frontend_know_the_same_keys_of_drawn(tmp_path):
-    script = """
-    import { CONVENTIONAL_NAMES } from "./frontend/data/gather.js";
-    console.log(...Object.keys(CONVENTIONAL_NAMES));
-    """
-    frontend_keys = run_with_frontend(script, tmp_path).split()
-    picture_keys = {"arrows", "label", "badge", "part", "role", "term"}
-    log_keys = {"log", "commit", "applied", "discarded"}
-    caption_keys = {"vote", "promised", "accepted", "value", "chosen", "queue", "active"}
-    assert set(DRAWN) == {*picture_keys, *log_keys, *caption_keys, *frontend_keys}
 
 
 @pytest.mark.usefixtures("slow")
@@ -70,22 +55,29 @@ def test_the_still_picture_respects_drawn():
         "leader",
         "member",
     ]
-    assert "leader" in Replay(cluster.trace, at=0.1).first_frame().svg
+    assert "epoch 3" in Replay(cluster.trace, at=0.1).first_frame().svg
 
 
 @pytest.mark.parametrize(
-    ("value", "message"),
+    ("entry", "notice"),
     [
         (
-            {"lable": "x"},
-            r"Odd.drawn has the unknown key 'lable'. Did you mean 'label'\? "
-            r"The valid keys are label, badge",
+            {"wacth": "x"},
+            'Odd.drawn["wacth"] is ignored: there is no such key. Did you mean "watch"',
         ),
-        ({"label": "_x"}, "use the name of a public attribute"),
-        ({"label": 3}, "use the name of a public attribute"),
-        (["label"], "must be a dict such as"),
+        ({"label": "epoch"}, 'Remove it, or use "watch"'),
+        ({3: "epoch"}, "no such key"),
+        ({"role": "_x"}, "one public attribute"),
+        ({"show": "journal"}, "a list of up to 4 names"),
+        ({"arrows": print}, "or a list of such names"),
+        ({"says": {"epoch": "{} {} {}"}}, "at most two placeholders"),
+        ({"says": {"epoch": "{node} moves on."}}, "at most two placeholders"),
     ],
 )
-def test_an_invalid_drawn_is_refused_when_the_cluster_is_created(value, message):
-    with pytest.raises(LabkitError, match=message):
-        Cluster(drawing(value), size=2)
+def test_an_invalid_entry_gets_a_notice_and_the_others_still_apply(entry, notice):
+    cluster = Cluster(type("Odd", (Keeper,), {"drawn": {"watch": "epoch"} | entry}), size=2)
+    cluster.run(0.1)
+    result = story(cluster.trace.document())
+    [problem] = result["problems"]
+    assert notice in problem
+    assert result["watched"]["n2"][-1][1] == "epoch 3"

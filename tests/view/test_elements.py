@@ -146,7 +146,7 @@ def test_a_crash_does_not_make_a_committed_entry_tentative(first_on_disk, tentat
     cluster = Cluster(Follower, size=1)
     cluster.run(0.1)
     cluster.crash("n1")
-    for focus, field in ((Focus(), "cells"), (Focus(watch="commit_index"), "items")):
+    for focus, field in ((Focus(), "cells"), (Focus(messages=lambda flight: None), "items")):
         [log] = elements_after(story(cluster.trace, focus)["drawings"], len(cluster.trace))["n1"]
         assert [item["text"] for item in log[field] if item.get("tentative")] == tentative
 
@@ -223,7 +223,14 @@ def test_a_group_must_name_nodes_of_its_own(groups, error):
 
 
 def test_an_absurd_queue_length_is_not_drawn():
+    class Order(Message):
+        pass
+
     class Swamped(Node):
+        @on(Order)
+        def order(self, msg, sender):
+            self.queue += 1
+
         def start(self):
             self.queue = 3 if self.id == "n1" else 10**15
             self.active = 0
@@ -240,13 +247,6 @@ def test_an_absurd_queue_length_is_not_drawn():
 def test_a_long_key_is_shortened():
     [item] = cell_records({"store": {"k" * 1000: 1}}).items
     assert len(item.text) < 40
-
-
-def test_an_empty_watched_text_differs_from_none():
-    focus = Focus(watch=lambda node, state: ("", None) if node == "server" else None)
-    watched = story(overloaded(0.01).trace, focus)["watched"]
-    assert [text for _, text, _ in watched["server"]] == [""]
-    assert watched["producer"] == []
 
 
 def test_the_still_picture_states_the_elements_in_words():

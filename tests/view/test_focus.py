@@ -15,17 +15,6 @@ from notebooks.support.welcome.animations import rumour
 Villager = solved("welcome")["Villager"]
 
 
-class Counting(Villager):
-    def start(self):
-        self.name = "villager"
-        self.calls = 0
-        super().start()
-
-    def tell(self):
-        self.calls += 1
-        super().tell()
-
-
 def village(program=Villager, seconds=1.0, loss=0.6) -> Cluster:
     """With this seed and the default loss, every message to n2 is lost."""
     cluster = Cluster(program, size=5, seed=1)
@@ -42,20 +31,11 @@ def headlines(told) -> list[str]:
     ]
 
 
-def test_a_flag_that_changes_colours_the_nodes_rather_than_a_constant_or_a_counter():
-    assert story(village(Counting).trace, Focus(show=[]))["carries"]["n2"] == {
-        "kind": "text",
-        "of": "heard",
-        "values": [False, True],
-    }
-    assert story(village(Counting).trace, Focus(watch="calls"))["carries"]["n2"]["of"] == "calls"
-
-
-def test_default_captions_name_causes_and_losses():
+def test_default_captions_name_changes_and_losses():
     assert headlines(story(village().trace))[:3] == [
-        "n1's timer “tell” expires.",
+        "n1's “heard” is now True.",
         "The messages from n1 to n2, n4 and n5 are lost.",
-        "n3 receives Rumour (snow is coming) from n1.",
+        "n3's “heard” is now True.",
     ]
 
 
@@ -89,7 +69,7 @@ def test_a_node_does_not_keep_an_authors_colour_for_a_text_without_one():
         return "knows" if state["heard"] else ("waits", "amber")
 
     told = story(village().trace, Focus(watch=watch))
-    assert [colour for _, _, colour in told["watched"]["n3"]] == ["amber", "tint1"]
+    assert [colour for _, _, colour, _ in told["watched"]["n3"]] == ["amber", "tint1"]
 
 
 def test_an_error_in_a_focus_is_reported_once_and_the_animation_goes_on():
@@ -101,7 +81,7 @@ def test_an_error_in_a_focus_is_reported_once_and_the_animation_goes_on():
 @pytest.mark.parametrize(
     ("options", "error"),
     [
-        ({"watch": "herd"}, "no node has a public attribute 'herd'; they have heard"),
+        ({"watch": ["heard"]}, "it must be the name of one public attribute"),
         ({"start": 2.0}, "start=2 is outside the run"),
         ({"start": 0.5, "end": 0.2}, "end=0.2 is before start=0.5"),
         ({"layout": "tiny"}, "there is no layout 'tiny'"),

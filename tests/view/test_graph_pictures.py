@@ -6,7 +6,7 @@ from itertools import combinations
 import networkx as nx
 import pytest
 
-from labkit import Cluster, LabkitError, Message, Node, on
+from labkit import Cluster, Message, Node, on
 from labkit.view import Replay
 from labkit.view.director import say, story
 from labkit.view.pictures import Footage
@@ -156,32 +156,11 @@ def test_a_graph_without_a_table_has_values_beside_its_discs_and_names_them_once
     assert all(f">{text}<" in still for text in (41, 42, "beside each node: held"))
 
 
-def test_a_misspelt_option_is_refused():
-    with pytest.raises(LabkitError, match=r"names 'hled', .* they have held"):
-        Cluster(holding(), size=2).view(arrows="hled")
-
-
-@pytest.mark.parametrize("name", ["nexthop", "next_hop.m1", "known", ["up", "down"]])
+@pytest.mark.parametrize("name", ["nexthop", "next_hop.m1", "known", ["next_hop", "down"]])
 def test_a_declaration_that_draws_nothing_is_reported_with_the_picture(name):
     program = type("Mistaken", (Router,), {"drawn": {"arrows": name}})
     assert Replay(run(program, size=2)).still().svg.count("`arrows` names") == 1
     assert story(run(Router, size=2).trace)["problems"] == []
-
-
-@pytest.mark.parametrize(
-    ("values", "watch", "tints"),
-    [
-        ([7, 7, 9, 4], "held", [1, 1, 2, 3]),
-        ([7, 7, 9, 4], None, [1, 1, 1, 1]),
-        (["n1", "n1", "n1", "n4"], None, [1, 1, 1, 2]),
-        (["n2", "n3", "n4", "n3"], None, [1, 1, 1, 1]),
-    ],
-)
-def test_fragments_have_their_own_tints_but_counters_and_parents_do_not(values, watch, tints):
-    program = holding(**{f"n{number}": value for number, value in enumerate(values, 1)})
-    footage = footage_of(run(program, nx.path_graph(4)), watch=watch)
-    colours = [track.at(footage.end).colour for track in footage.appearances.values()]
-    assert colours == [f"tint{number}" for number in tints]
 
 
 @pytest.mark.parametrize(("cost", "is_gossip"), [(1, False), (0, True)])
@@ -196,7 +175,7 @@ def test_gossip_shows_disagreement_but_distances_do_not(cost, is_gossip):
 def test_rows_of_dots_are_coloured_as_if_there_were_no_graph():
     program = holding(**{f"n{number}": number for number in range(1, 42)})
     on_graph = story(run(program, nx.path_graph(41)).trace)
-    assert on_graph["carries"] == story(run(program, size=41).trace)["carries"]
+    assert on_graph["watched"] == story(run(program, size=41).trace)["watched"]
 
 
 def test_a_caption_leads_with_the_arrow_that_has_turned():

@@ -41,7 +41,8 @@ def write(cluster: Cluster, value: object) -> None:
         (3, {}, 900, False),
         (10, {}, 900, False),
         (5, {}, 360, False),
-        (5, {"watch": "term"}, 900, False),
+        (5, {"watch": "term"}, 900, True),
+        (5, {"watch": lambda node, state: None}, 900, False),
         (5, {"groups": {"Tokyo": ["n1", "n2"]}}, 900, False),
     ],
 )
@@ -121,8 +122,7 @@ def test_a_participant_is_uncertain_from_its_vote_until_the_decision():
     cluster = Cluster(nodes={"n1": Coordinator, "n2": Participant}, seed=1)
     cluster.client("ann").call("n1", Transact("x", "1"))
     cluster.run(0.1)
-    assert [text for _, text, _ in story(cluster.trace)["watched"]["n2"]] == ["uncertain", None]
-    assert "watched" not in story(cluster.trace, Focus(watch="log"))
+    assert [text for _, text, *_ in story(cluster.trace)["watched"]["n2"]] == ["uncertain", ""]
 
 
 ROUTES = """

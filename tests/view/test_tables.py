@@ -84,7 +84,7 @@ def texts(row: dict) -> dict:
     [
         ({"n": 1, "a": {}, "b": [], "c": {}}, {"a": {}, "b": {}}),
         ({"a": ["p", "q"], "b": {"p", "q"}}, {"a": {0: "p", 1: "q"}, "b": {"p": "✓", "q": "✓"}}),
-        ({"acks": {"n1"}, "ballot": (1, "n1"), "alive": {"n1": True}}, {}),
+        ({"acks": {"n1"}, "ballot": (1, "n1"), "alive": {"n1": True}}, {None: {"ballot": "1, n1"}}),
         ({"vector": {"n1": 1, "n2": 0}}, {"vector": {"n1": "1", "n2": "0"}}),
         ({"seenIds": set(), "stats": {"sent": 0}, "chat": []}, {"chat": {}}),
         ({"seen": set()}, {"seen": {}}),
@@ -163,7 +163,8 @@ def test_a_write_to_a_large_store_comes_into_view_and_formats_only_its_column(mo
 @pytest.mark.parametrize(
     ("options", "kinds"),
     [
-        ({"watch": "writes"}, []),
+        ({"watch": "writes"}, ["cells"]),
+        ({"watch": lambda node, state: None}, []),
         ({"show": []}, []),
         ({"watch": "writes", "show": ["writes", "data"]}, ["cells", "cells"]),
         ({"show": ["data"], "draw": lambda node, state: [Records(["a"])]}, ["records"]),
@@ -173,15 +174,10 @@ def test_an_authors_choice_replaces_the_default(options, kinds):
     assert [element["kind"] for element in last_elements(diverged(), **options)] == kinds
 
 
-@pytest.mark.parametrize("show", [["dta"], "data", [3], True, ["_data"]])
-def test_a_bad_show_lists_the_choices(show):
-    with pytest.raises(LabkitError, match="the choices are 'data', 'writes', 'disk'"):
+@pytest.mark.parametrize("show", ["data", [3], True, ["data"] * 5])
+def test_a_malformed_show_is_refused(show):
+    with pytest.raises(LabkitError, match="it must be a list of up to 4 names"):
         Replay(diverged(), show=show)
-
-
-def test_a_view_refuses_a_bad_show_before_the_cluster_has_run():
-    with pytest.raises(LabkitError, match="the choices are 'data', 'writes', 'disk'"):
-        Cluster(Store, size=2).view(show=["dta"])
 
 
 def test_records_that_differ_only_in_a_hidden_field_state_their_whole_values():
@@ -281,7 +277,7 @@ def test_multi_paxos_shows_an_accepted_entry_beyond_the_chosen_ones():
 
 @pytest.mark.parametrize(
     ("options", "choice"),
-    [({"show": ["dta"]}, "'data'"), ({"show": "x"}, "'data'"), ({"shows": []}, "requests, ring")],
+    [({"show": "x"}, "a list"), ({"shows": []}, "requests, ring")],
 )
 def test_a_new_view_with_requests_lists_the_choices_for_a_bad_option(options, choice):
     with pytest.raises(LabkitError, match=choice):
@@ -340,4 +336,3 @@ def test_a_client_shows_no_bookkeeping():
     cluster = Cluster(nodes={"client1": Clerk, "client2": Clerk})
     cluster.run(0.1)
     assert last_elements(cluster, "client1") == []
-    assert story(cluster.trace)["carries"]["client1"] == {"kind": "text", "of": "name"}

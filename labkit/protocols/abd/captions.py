@@ -22,6 +22,7 @@ class RegisterNarrator(Narrator):
 
     names = {"value": ("registers", "value"), "tag": ("registers", "tag", "timestamp")}
     needs = ("value", "tag")
+    fields = {"Query": (), "Update": ("tag",)}
     minor = ("pending", "operation")
     tells_clients = True
     holds = "value"

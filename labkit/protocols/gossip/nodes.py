@@ -29,6 +29,7 @@ class Gossip(Node):
 
     ROUND = 0.1  # seconds
     FANOUT = 1  # nodes that it tells in each round
+    drawn = {"watch": "rumours"}
 
     def start(self):
         self.rumours = set()

@@ -7,6 +7,7 @@ from typing import Any, Literal
 
 from labkit.engine.trace.trace import Trace
 from labkit.view.director.caption import NarratedStep
+from labkit.view.director.focus import Focus
 from labkit.view.director.templates import short
 
 # Two collections that have each other's node as a "member" describe an undirected edge. Two
@@ -16,48 +17,32 @@ ArrowKind = Literal["pointer", "member", "minor"]
 _ADVICE = "It needs a node's id, a list or set of ids, or a dict whose values are ids."
 
 
-def as_names(arrows: str | Sequence[str]) -> Sequence[str]:
-    """Return the option `arrows` as a sequence."""
-    return [arrows] if isinstance(arrows, str) else arrows
-
-
 def attribute_of(name: str, attributes: Collection[str]) -> str | None:
     """Return the attribute in a name such as "next_hop.n8". A part's attribute has a dot itself."""
     without_key, _, _ = name.rpartition(".")
     return next((choice for choice in (name, without_key) if choice in attributes), None)
 
 
-def missing_attribute(name: str, attributes: Collection[str]) -> str:
-    """Explain that no node has the attribute that `arrows` names."""
-    return (
-        f"`arrows` names {name!r}, but no node has such a public attribute; they have "
-        f"{', '.join(sorted(attributes)) or 'none'}. Assign it in `start`, even if only to None"
-    )
-
-
 class Arrows:
-    """The arrows of a run over time. They are those that a view has `chosen`, or else each class's.
+    """The arrows of a run over time. They are those that the focus names, or else each class's.
 
     Attributes:
         changes: For each node, a row for each change: the step's `seq`, and the kinds by target.
     """
 
-    def __init__(self, trace: Trace, chosen: str | Sequence[str] | None):
+    def __init__(self, trace: Trace, focus: Focus):
         self.changes: dict[str, list[list[Any]]] = {}
         self._trace = trace
-        self._chosen = chosen
+        self._focus = focus
         self.names = sorted({name for node in trace.nodes for name in self._names_at(node)})
-        self._attributes: set[str] = set()
         self._working_names: set[str] = set()
         self._useless_values: dict[str, Any] = {}  # by name
 
     def _names_at(self, node: str) -> Sequence[str]:
-        declared = self._trace.drawn.get(node, {}).get("arrows", ())
-        return as_names(declared if self._chosen is None else self._chosen)
+        return self._focus.names("arrows", self._trace.drawn.get(node, {}))
 
     def read(self, step: NarratedStep, state: Mapping[str, Any]) -> None:
         """Record where the node of a step points, given its new attributes."""
-        self._attributes.update(state)
         kinds: dict[str, ArrowKind] = {}
         for rank, name in enumerate(self._names_at(step.node)):
             for target, kind in self._targets(name, state).items():
@@ -104,12 +89,8 @@ class Arrows:
         return order[:-1] if set(order[1:]) == set(self._trace.nodes) else []
 
     def problems(self) -> list[str]:
-        """Explain the first name that seems to be a mistake. A submission may declare hundreds."""
-        if not self.changes:  # No node has started yet.
-            return []
+        """Explain the first name whose values are not ids. A submission may declare hundreds."""
         for name in self.names:
-            if attribute_of(name, self._attributes) is None:
-                return [f"{missing_attribute(name, self._attributes)}."]
             if name in self._useless_values and name not in self._working_names:
                 value = short(self._useless_values[name])
                 return [f"`arrows` names {name!r}, which draws nothing for {value}. {_ADVICE}"]

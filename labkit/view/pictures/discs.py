@@ -30,7 +30,7 @@ def disc(
     """Draw a node's disc, with a badge if it leads or does not run."""
     if appearance.look == "absent":
         return []
-    colour = appearance.colour if appearance.is_running else None
+    colour = appearance.colour
     if appearance.is_running:
         fill, ink = svg.solid(colour) if colour else ("cell", "text")
         shapes = svg.tag("circle", r=radius, fill=fill, stroke=colour or "edge", stroke_width=1.5)

@@ -19,8 +19,6 @@ from labkit.view.pictures.shot import Shot
 from labkit.view.pictures.svg import Box, Drawing
 from labkit.view.scene import SceneNode, node_changes
 
-# A ring has more owners than there are tints, and no other use for colours.
-OWNER_COLOURS = (*TINTS, "blue", "amber", "violet", "green")
 ARC_WIDTH = 12
 KEY_INSET = 17
 NAME_OUTSET = 22
@@ -45,14 +43,14 @@ class Ring:
 
     def __init__(self, footage: Footage):
         self.track = Track[dict[str, Holding]]({})
-        self._colours = dict(zip(footage.nodes, cycle(OWNER_COLOURS)))
+        self._colours = dict(zip(footage.nodes, cycle(TINTS)))
         declared_size = 0.0
         highest = 0.0
         self._most_keys = 1
         for seq, id, node in node_changes(footage.data):
-            holding = Holding(_numbers(node, "tokens", "tokens"), _numbers(node, "keys", "keys"))
+            holding = Holding(_numbers(node, "tokens"), _numbers(node, "keys"))
             self.track.set(footage.after(seq), self.track.values[-1] | {id: holding})
-            declared_size = max([declared_size, *_numbers(node, "space", "ring_size")])
+            declared_size = max([declared_size, *_numbers(node, "ring_size")])
             highest = max([highest, *holding.tokens, *holding.keys])
             self._most_keys = max(self._most_keys, len(holding.keys))
         self._size = declared_size or (1 if highest <= 1 else 2 ** int(highest).bit_length())
@@ -165,9 +163,9 @@ def _tokens(holdings: dict[str, Holding]) -> list[tuple[float, str]]:
     return sorted((token, node) for node, holding in holdings.items() for token in holding.tokens)
 
 
-def _numbers(node: SceneNode | None, meaning: str, usual_name: str) -> list[float]:
+def _numbers(node: SceneNode | None, name: str) -> list[float]:
     """Return the positions in an attribute: itself, its items, or the values of its keys."""
-    value: Any = node.attributes.get(node.drawn.get(meaning, usual_name)) if node else None
+    value: Any = node.attributes.get(name) if node else None
     if isinstance(value, dict):
         value = list(value.values())
     items = value if isinstance(value, list) else [value]

@@ -16,6 +16,7 @@ from markupsafe import escape
 
 from labkit.display import COLOURS
 from labkit.engine.trace.descriptions import brief
+from labkit.view.director.colours import SHADES
 from labkit.view.layout import Place
 from labkit.view.layout.text import FONTS, clipped, text_width
 from labkit.view.pictures.picture import Picture
@@ -39,22 +40,34 @@ _INKS = {name: COLOURS[name][1:] for name in ("text", "muted", "line", "page", "
     "edge": ("#d9dee4", "#3d444d"),
     "link": ("#bcc5d1", "#525c69"),
     "cell": ("#e9edf3", "#39414c"),
-    "bright amber": ("#f4b63f", "#f4b63f"),
-    "on amber": ("#1d2126", "#1d2126"),
     "green": ("#007a58", "#2cc598"),
     "violet": ("#6a4fd0", "#a893ff"),
     "tint1": ("#0b7285", "#6cd0cf"),
     "tint2": ("#84642f", "#dcbc85"),
     "tint3": ("#a23f86", "#e3a0d0"),
     "tint4": ("#66711f", "#b5bf78"),
+    "tint5": ("#b04a00", "#ff9040"),
+    "tint6": ("#2c3a8c", "#8c9bff"),
+    "tint7": ("#b82a6b", "#ff70b0"),
+    "tint8": ("#41750a", "#9be03c"),
+    **dict.fromkeys(SHADES, ("#4a525c", "#c5ccd4")),
+    # As fills, these differ from their inks: an amber that is legible as text looks brown.
+    "solid amber": ("#f4b63f", "#f4b63f"),
+    "solid tint5": ("#ff9040", "#ff9040"),
+    "solid tint7": ("#ffa3c9", "#ff70b0"),
+    "solid tint8": ("#9be03c", "#9be03c"),
+    "solid white": ("#fefefe", "#fefefe"),  # A dark page replaces pure white.
+    "solid grey": ("#9aa4af", "#9aa4af"),
+    "solid black": ("#1d2126", "#1d2126"),
 }
 PALE_SHARE = 0.15  # of a colour in its pale form, on which text must stay legible
 
 
 def solid(colour: str) -> tuple[str, str]:
     """Return the colours of a solid shape and of what is drawn on it."""
-    # An amber that is dark enough for white letters would be brown.
-    return ("bright amber", "on amber") if colour == "amber" else (colour, "page")
+    if f"solid {colour}" not in _INKS:
+        return colour, "page"
+    return f"solid {colour}", "solid white" if colour == "black" else "solid black"
 
 
 def _diluted(colour: str, background: str) -> str:
@@ -67,7 +80,7 @@ _PALETTE: dict[str, tuple[str, ...]] = {
     **{
         f"pale {name}": tuple(map(_diluted, pair, _INKS["raised"]))
         for name, pair in _INKS.items()
-        if name != "raised"
+        if name not in ("raised", "solid white")
     },
 }
 

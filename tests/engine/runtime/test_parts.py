@@ -303,7 +303,7 @@ def test_the_exhaustive_search_refuses_parts():
 class Server(Node):
     """A member of two Raft groups, of which one has fewer members."""
 
-    drawn = {"role": "all.role", "term": "all.term"}
+    drawn = {"role": "all.role"}
 
     def start(self):
         self.all = self.part("all", RaftLog)

@@ -5,7 +5,7 @@ import json
 import msgspec
 import pytest
 
-from labkit import Cluster
+from labkit import Cluster, Node
 from labkit.course.program.assembly import Program
 from labkit.engine.data.tracebacks import SourceLocation
 from labkit.grade.grades import Job
@@ -80,14 +80,19 @@ def test_sabotage_of_tracing_leaves_the_mark_and_the_plain_report(sabotage):
 
 @pytest.mark.usefixtures("sandbox", "echo_course")
 @pytest.mark.parametrize(
-    ("drawn", "expected"), [({"arrows": "parent"}, {"arrows": "parent"}), ({"arrows": 5}, None)]
+    "drawn",
+    [
+        '{"arrows": "parent", "wacth": "x", "label": "x", "show": {"x"}, "watch": lambda: 1}',
+        '{"watch", "x"}',
+    ],
 )
-def test_the_feedback_draws_a_class_as_it_declares_if_that_is_valid(drawn, expected):
+def test_the_feedback_reads_drawn_as_the_notebook_does(drawn):
     answer = SLEEPY.format(statement="pass") + f"    drawn = {drawn}\n"
     job = Job("echo", echo.notebook(answer), echo.SEEDS.secret("echo"))
     result = grader.grade(job, probe(), echo.SHORT)
     picture = json.loads(result.evidence.counterexamples["small"])["picture"]
-    assert picture.get("drawn", {}).get("n1") == expected
+    in_notebook = Cluster(type("Echo", (Node,), {"drawn": eval(drawn)}), size=1)
+    assert picture["drawn"]["n1"] == in_notebook.trace.drawn["n1"]
 
 
 @pytest.fixture

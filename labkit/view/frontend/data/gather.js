@@ -1,44 +1,6 @@
-/* Helps views read a trace: finds attributes by their meaning, and builds incremental indexes. */
+/* Helps views read a trace, with incremental indexes. */
 
 /** @import { Trace } from "./trace.js" */
-/** @import { Value, Values } from "../types.d.ts" */
-
-/**
- * For each meaning, the attribute names that are recognized, in order of preference. A node class
- * that uses another name declares it: `drawn = {"tokens": "positions"}`.
- * @type {Record<string, string[]>}
- */
-export const CONVENTIONAL_NAMES = {
-  tokens: ["tokens"],
-  keys: ["keys"],
-  space: ["ring_size"],
-};
-
-/**
- * Return the name of a node's attribute with a given meaning, or null if it has none.
- * @param {Trace} trace
- * @param {string} id The node.
- * @param {Values} attributes The node's attributes.
- * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "tokens".
- */
-export function attributeName(trace, id, attributes, meaning) {
-  const declaredName = trace.drawn[id]?.[meaning];
-  if (declaredName !== undefined) return declaredName in attributes ? declaredName : null;
-  return CONVENTIONAL_NAMES[meaning].find((name) => name in attributes) ?? null;
-}
-
-/**
- * Return the value of a node's attribute with a given meaning, or undefined if it has none.
- * @param {Trace} trace
- * @param {string} id The node.
- * @param {Values} attributes The node's attributes.
- * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "tokens".
- * @returns {Value}
- */
-export function readAttribute(trace, id, attributes, meaning) {
-  const name = attributeName(trace, id, attributes, meaning);
-  return name === null ? undefined : attributes[name];
-}
 
 /**
  * An object that summarizes a trace. Its `take` method is called once for each event, in order.

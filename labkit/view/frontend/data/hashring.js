@@ -1,6 +1,5 @@
 /* Consistent hashing (Karger et al. 1997). Each node has tokens at positions on a ring, and a
    position belongs to the first token at or after it, clockwise. */
-import { attributeName, readAttribute } from "./gather.js";
 import { addTo, appendTo, countHappened, latestChange } from "./indexes.js";
 import { upperBound } from "../base/numbers.js";
 
@@ -34,11 +33,9 @@ export class TokenHistory {
     if (trace.kind[seq] === "crash") this._setPositions(seq, id, []);
     if (trace.kind[seq] !== "state") return;
 
-    const changedAttributes = trace.data[seq];
-    const size = readAttribute(trace, id, changedAttributes, "space");
+    const { ring_size: size, tokens } = trace.data[seq];
     if (typeof size === "number") this._declaredSize = Math.max(this._declaredSize, size);
-    const name = attributeName(trace, id, changedAttributes, "tokens");
-    if (name !== null) this._setPositions(seq, id, positionsIn(changedAttributes[name]));
+    if (tokens !== undefined) this._setPositions(seq, id, positionsIn(tokens));
   }
 
   /**

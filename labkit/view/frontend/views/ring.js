@@ -1,7 +1,7 @@
 /* The hash ring: the nodes' tokens, the arcs that they own, the keys, and the latest change. */
 import { classes, html, setAttribute, setChildren, setText, svg } from "../base/dom.js";
 import { HUE_COUNT, joinPresent } from "../base/format.js";
-import { gather, readAttribute } from "../data/gather.js";
+import { gather } from "../data/gather.js";
 import {
   fractionOf,
   keysIn,
@@ -78,7 +78,7 @@ export const ringView = {
     if (gather(trace, TokenHistory).changeSeqs.length) return null;
     return "No node is on a ring yet: a public attribute `tokens`, its positions on the circle " +
       "(one or more numbers), and `keys`, what it stores, as {key: position}. " +
-      'Run the cluster for longer, or name your attribute: `drawn = {"tokens": "vnodes"}`.';
+      "Run the cluster for longer, or give your attribute that name.";
   },
   create: (trace, handlers) => new RingPanel(trace, handlers),
 };
@@ -262,7 +262,7 @@ class RingPanel {
 function ringAt(trace, scene) {
   const history = gather(trace, TokenHistory);
   const tokens = history.tokensAt(scene.count);
-  const keys = storedKeys(trace, scene.nodes.map(({ record }) => record)).map((key) => {
+  const keys = storedKeys(scene.nodes.map(({ record }) => record)).map((key) => {
     const owner = key.position === null ? null : ownerOf(tokens, key.position);
     return { ...key, owner, isMisplaced: owner !== null && !key.holders.includes(owner) };
   });
@@ -274,7 +274,7 @@ function ringAt(trace, scene) {
   const change = {
     seq,
     tokensBefore,
-    keysBefore: storedKeys(trace, trace.world(seq).nodes.values()),
+    keysBefore: storedKeys(trace.world(seq).nodes.values()),
     transfers: transfersBetween(tokensBefore, tokens, size),
   };
   return { size, tokens, keys, change };
@@ -282,15 +282,14 @@ function ringAt(trace, scene) {
 
 /**
  * Return the keys that the running nodes store.
- * @param {Trace} trace
  * @param {Iterable<NodeRecord>} records
  */
-function storedKeys(trace, records) {
+function storedKeys(records) {
   /** @type {Map<string, StoredKey>} */
   const storedByKey = new Map();
   for (const { id, up, state } of records) {
     if (!up) continue;
-    for (const { key, position } of keysIn(readAttribute(trace, id, state, "keys"))) {
+    for (const { key, position } of keysIn(state.keys)) {
       if (!storedByKey.has(key)) storedByKey.set(key, { key, position, holders: [] });
       storedByKey.get(key).holders.push(id);
     }
