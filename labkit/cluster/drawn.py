@@ -17,7 +17,7 @@ MAX_KEY_LENGTH = 30  # of an unknown key, as a notice quotes it
 
 # The keys of `drawn`, each with a description of its valid values.
 EXPECTED_VALUES = {
-    "watch": 'the name of one public attribute, such as "status"',
+    "watch": 'the name of one public attribute (without a leading "_"), such as "status"',
     "show": f'a list of up to {MAX_SHOWN} names, such as ["log", "store"]',
     "arrows": 'the name of a public attribute, such as "parent", or a list of such names',
     "role": 'the name of one public attribute, such as "raft.role"',

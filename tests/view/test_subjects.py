@@ -80,6 +80,7 @@ def test_a_misspelt_name_is_reported_with_the_picture(line):
         (range(8), None, list(TINTS)),
         ([True, False, None, []], None, ["tint1", None, None, None]),
         (["idle", "busy", "busy"], "idle", [None, "tint1", "tint1"]),
+        ([0.33331, 1 / 3, 0.34], None, ["tint1", "tint1", "tint2"]),
         ([{"a": 1, "b": 2}, {"b": 2, "a": 1}], None, ["tint1", "tint1"]),
         (["red", "Yellow", "orange", "white"], "white", ["red", "amber", "tint5", "white"]),
     ],
@@ -102,6 +103,26 @@ def test_values_share_a_tint_only_while_there_are_more_values_than_tints():
         value_count = len(set(values.values()))
         assert len({(values[id], tints[id]) for id in values}) == value_count
         assert len(set(tints.values())) == min(value_count, len(TINTS))
+
+
+@pytest.mark.parametrize(
+    ("values", "outcome"),
+    [
+        ([12.5001, 12.4999, 12.5], "is 12.5 at all nodes."),
+        (["a", "b", "a"], "is a at n1 and n3. It is b at n2."),
+        ([3, 0.5, 9, 4, 7], "ranges from 0.5 to 9."),
+        ([3, None, 9, 4, 7], "has 5 different values."),
+    ],
+)
+def test_the_final_values_are_the_outcome(values, outcome):
+    assert Replay(holding(values), watch="held").still().outcome == f"In the end, “held” {outcome}"
+
+
+def test_a_still_circles_the_nodes_that_a_violation_names():
+    cluster = holding([1, 2, 3], topology=nx.path_graph(3))
+    last = cluster.trace[-1]
+    mark = {"seq": last.seq, "time": last.time, "label": "n1 and n3 differ", "kind": "violation"}
+    assert Replay(cluster, marks=[mark]).still().svg.count('stroke-width="4"') == 2
 
 
 def test_changes_of_the_watched_attribute_are_the_headlines():

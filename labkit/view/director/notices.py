@@ -47,8 +47,10 @@ class Notices:
 
 
 def _missing_name(option: str, name: str, choices: list[str]) -> str:
+    if parts := [choice for choice in choices if choice.startswith(f"{name}.")]:
+        return f"`{option}` names the object {short(name)!r}. Name a part, such as {parts[0]!r}."
     fact = f"`{option}` names {short(name)!r}, but no public attribute of that name was assigned."
     if similar_names := difflib.get_close_matches(name, choices, n=1):
         return f"{fact} Did you mean {similar_names[0]!r}?"
     alternative = f", or choose from {join_names(choices)}" if choices else ""
-    return f"{fact} Assign it in `start`, even if only to None{alternative}."
+    return f"{fact} A property does not count. Assign it in `start`, even to None{alternative}."
