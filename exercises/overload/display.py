@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Node
-from labkit.view.director import Chart, Element, Item, Queue, Series
+from labkit.view.director import Chart, Element, Item, Queue, Records, Series
 from labkit.view.totals import with_rates
 
 CHART_SECONDS = 20
@@ -18,12 +18,14 @@ def charted(crowd: type[Node]) -> type[Node]:
     return with_rates(crowd, ("placed", "succeeded"), CHART_SECONDS)
 
 
-def draw(node: str, state: Mapping[str, Any]) -> list[Element] | None:
-    """Draw the queue at the database, and the chart at the crowd."""
+def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw the database's queue, the crowd's chart, and the numbers that the other nodes keep."""
     if node == "db":
         return [Queue([Item()] * state["queue"])]
     if "each_second" not in state:
-        return None
+        numbers = [name for name in state if type(state[name]) in (int, float)]
+        texts = [f"{name} {round(state[name], 1):g}" for name in numbers]
+        return [Records(texts)] if texts else []
     series = [
         Series("placed", [placed for placed, _ in state["each_second"]], colour="amber"),
         Series("goodput", [succeeded for _, succeeded in state["each_second"]], colour="green"),

@@ -24,6 +24,7 @@ class RingElectionNarrator(Narrator):
     needs = ("role", "leader", "number")
     types = {"number": int | None}
     minor = ("participant",)
+    watch = "number"
 
     def __init__(self, run: RunState):
         super().__init__(run)

@@ -82,6 +82,7 @@ class Participant(Node):
     """One of two participants. Its state is "uncertain" after it has voted yes."""
 
     DECISION_TIMEOUT = 0.5  # seconds without a decision until the coordinator counts as crashed
+    drawn = {"watch": "state", "show": []}
 
     def start(self):
         self.state = "waiting"

@@ -21,11 +21,12 @@ from labkit.view.director import (
 class RpcNarrator(Narrator):
     """Clients that retry until they get a reply, and a server that must not execute twice."""
 
-    names = {"data": ("store.data",)}
+    names = {"data": ("store.data",), "number": ("number",)}
     needs = ("data",)
     fields = {"Request": ("number",)}
     minor = ("store.answers", "store.done", "number", "waiting")
     holds = "data"
+    watch = "number"
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -38,6 +39,10 @@ class RpcNarrator(Narrator):
         if is_server(node, attributes):
             return True
         return any(is_server(other, state) for other, state in self.run.state.items())
+
+    def status(self, node: str, state: Mapping[str, Any]) -> tuple[str, str | None] | None:
+        is_client = self.name(node, "data", state) is None
+        return super().status(node, state) if is_client else None
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message and message["$"] in ("Request", "Reply")
