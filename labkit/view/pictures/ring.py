@@ -19,6 +19,8 @@ from labkit.view.pictures.shot import Shot
 from labkit.view.pictures.svg import Box, Drawing
 from labkit.view.scene import SceneNode, node_changes
 
+# Thin arcs of the first four tints differ most from blue, which has no other use on a ring.
+OWNER_COLOURS = (*TINTS[:4], "blue", *TINTS[4:])
 ARC_WIDTH = 12
 KEY_INSET = 17
 NAME_OUTSET = 22
@@ -43,7 +45,7 @@ class Ring:
 
     def __init__(self, footage: Footage):
         self.track = Track[dict[str, Holding]]({})
-        self._colours = dict(zip(footage.nodes, cycle(TINTS)))
+        self._colours = dict(zip(footage.nodes, cycle(OWNER_COLOURS)))
         declared_size = 0.0
         highest = 0.0
         self._most_keys = 1

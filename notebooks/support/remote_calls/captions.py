@@ -41,8 +41,8 @@ class RpcNarrator(Narrator):
         return any(is_server(other, state) for other, state in self.run.state.items())
 
     def status(self, node: str, state: Mapping[str, Any]) -> tuple[str, str | None] | None:
-        is_client = self.name(node, "data", state) is None
-        return super().status(node, state) if is_client else None
+        is_server = "role" in state or self.name(node, "data", state)
+        return None if is_server else super().status(node, state)
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message and message["$"] in ("Request", "Reply")
