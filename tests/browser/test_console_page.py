@@ -63,6 +63,8 @@ def test_the_console_ends_at_the_moment_shown_and_forgets_an_abandoned_future(pa
     put.press("Home")
     expect(console).to_have_text("Nothing was printed up to this moment.")
     put.click()
+    expect(page.locator(".lk-copy-notice")).to_be_visible()
+    page.get_by_role("button", name="Continue").click()  # Going back has paused the view.
     expect(console).to_have_text("0.010 sn1<put 2>", timeout=PATIENCE_MILLISECONDS)
 
 

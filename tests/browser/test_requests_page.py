@@ -8,11 +8,13 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Fault, Message, Node, on
+from labkit.view.director import Focus
 from labkit.view.live import LiveView
 from labkit.view.requests import RequestButtons
+from tests.harness.browser import drawn
 from tests.harness.challenge_page import mount
 from tests.harness.projector import Animation, Projector
-from tests.view.test_requests import Store, click, listed, view_of
+from tests.view.test_requests import Store, click, listed, numbered, view_of
 
 CLICK_THREE_TIMES = "button => { button.click(); button.click(); button.click(); }"
 
@@ -78,6 +80,111 @@ def test_the_first_move_starts_the_run_and_a_click_on_the_timeline_pauses_it(
     expect(play).to_have_attribute("aria-label", "Pause")
     page.locator(".lk-timeline").click()
     expect(play).to_have_attribute("aria-label", "Continue")
+
+
+def hurry(page: Page) -> None:
+    """Play faster, because this kernel runs the cluster only when the player renews its lease."""
+    for _ in range(3):
+        page.locator(".lk-play").press("+")
+
+
+def leave_unstarted(page: Page) -> None:
+    expect(page.locator(".lk-hold")).to_have_text("Pause")
+
+
+def play_to_rest(page: Page) -> None:
+    hurry(page)
+    page.get_by_role("button", name="Get x").click()
+    expect(page.locator(".lk-outcome")).to_be_visible()
+    expect(page.locator(".lk-hold")).to_be_visible()
+
+
+def play_a_fork_to_rest(page: Page) -> None:
+    play_to_rest(page)
+    rewind(page)
+    page.get_by_role("button", name="Get x").click()
+    expect(page.locator(".lk-copy-notice")).to_be_visible()
+    page.get_by_role("button", name="Continue").click()
+    expect(page.locator(".lk-outcome")).to_be_visible()
+
+
+def rewind(page: Page) -> None:
+    page.locator(".lk-play").press("Home")
+    expect(page.locator(".lk-request")).to_have_count(0)
+
+
+def stage_a_race(page: Page) -> None:
+    """Send two requests from a paused view, and check that both wait for Continue."""
+    expect(page.get_by_role("button", name="Paused")).to_be_visible()
+    play = page.locator(".lk-play")
+    for number, node in enumerate(["n1", "n2"], start=1):
+        page.get_by_role("button", name=f"Ask {node}").click()
+        page.get_by_role("button", name="Put x=").click()
+        expect(page.locator(".lk-reply", has_text="waiting")).to_have_count(number)
+        drawn(page)
+        expect(play).to_have_attribute("aria-label", "Continue")
+
+    hurry(page)
+    play.click()
+    expect(page.locator(".lk-reply", has_text="Done")).to_have_count(2)
+
+
+def times_of_puts(view: LiveView) -> list[float]:
+    events = view.recording().player_data()["events"]
+    rows = zip(events["time"], events["kind"], events["data"], strict=True)
+    return [time for time, kind, data in rows if kind == "send" and "Put" in str(data)]
+
+
+@pytest.mark.usefixtures("view")
+@pytest.mark.parametrize("prepare", [leave_unstarted, play_to_rest, play_a_fork_to_rest])
+def test_a_request_plays_at_once_unless_the_reader_has_paused(page: Page, prepare):
+    prepare(page)
+    page.get_by_role("button", name="Put x=").click()
+    expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
+    expect(page.locator(".lk-hold")).to_be_hidden()
+
+
+@pytest.mark.parametrize("prepare", [leave_unstarted, play_to_rest])
+@pytest.mark.parametrize("focus", [Focus(), Focus(end=100.0)], ids=["moving", "story"])
+def test_a_view_that_stands_still_can_be_paused_for_a_race(
+    page: Page, cluster: Cluster, monkeypatch, prepare, focus
+):
+    buttons = RequestButtons(numbered, cluster)
+    view = LiveView(cluster, Mock(time=lambda: 0.0), speed=None, buttons=buttons, focus=focus)
+    show(page, view, monkeypatch)
+    prepare(page)
+    page.get_by_role("button", name="Pause").click()
+    stage_a_race(page)
+    first, second = times_of_puts(view)
+    assert first == second
+
+
+def test_the_main_button_pauses_a_playing_view_for_a_race(page: Page, view, cluster: Cluster):
+    cluster.inject([Fault(1000.0, "crash", "n5")])  # so that the run does not come to rest
+    hurry(page)
+    page.get_by_role("button", name="Get x").click()
+    expect(page.locator(".lk-reply")).to_contain_text("Value")
+    page.get_by_role("button", name="Pause").click()
+    stage_a_race(page)
+    first, second = times_of_puts(view)
+    assert first == second
+
+
+def test_the_readers_pause_lasts_through_a_fork(page: Page, view):
+    play_to_rest(page)
+    rewind(page)
+    stage_a_race(page)
+    expect(page.locator(".lk-copy-notice")).to_be_visible()
+    assert times_of_puts(view) == [0.0, 0.0]
+
+
+@pytest.mark.usefixtures("view")
+def test_continue_ends_a_pause_at_rest_in_which_nothing_was_sent(page: Page):
+    play_to_rest(page)
+    page.get_by_role("button", name="Pause").press("Enter")
+    expect(page.get_by_role("button", name="Continue", disabled=False)).to_be_focused()
+    page.keyboard.press("Enter")
+    expect(page.locator(".lk-hold")).to_have_text("Pause")
 
 
 class Order(Message):

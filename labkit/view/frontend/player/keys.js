@@ -97,7 +97,7 @@ const SHORTCUTS = [
     label: "Home",
     description: "the start",
     run: (player) => {
-      player.pause();
+      player.pauseByReader();
       player.seek(0, 0);
     },
   },

@@ -20,7 +20,7 @@ export class RequestCard {
   _player;
   /** @type {(ListedRequest & {number: number})[]} The clicks that the picture has yet to show. */
   _clicks = [];
-  /** Whether playback is to start as soon as the kernel has sent the first of them. */
+  /** Whether playback is to start when the kernel has sent them, unless the reader has paused. */
   _wantsToPlay = false;
   /** @type {HTMLElement | null} The control that had the focus when the player was replaced. */
   _focused = null;
@@ -103,7 +103,7 @@ export class RequestCard {
     if (player.inPast() && !player.session.isForking) player.goNow();
   }
 
-  /** Play when a click has been carried out, and forget it once it is shown or has failed. */
+  /** Show a click when it has been carried out, and forget it once it is shown or has failed. */
   _followClicks() {
     const player = this._player;
     if (!player.alert.hidden) this._clicks = [];
@@ -113,7 +113,8 @@ export class RequestCard {
     if (this._wantsToPlay && sentCount >= this._clicks.at(-1).number) {
       this._wantsToPlay = false;
       this._keepUp();
-      if (!player.isOver) player.play();
+      if (player.holdsMoves) player.goNow();
+      else if (!player.isOver) player.play();
     }
     const hasRewound = player.inPast() && !this._wantsToPlay;
     const shownCount = hasRewound ? sentCount : this._listAfter(player.count).total;

@@ -35,7 +35,7 @@ export class Steps {
 
   // The subclasses implement the next five methods.
 
-  pause() {}
+  pauseByReader() {}
 
   refresh() {}
 
@@ -58,7 +58,7 @@ export class Steps {
   goTo(seq) {
     if (!this.trace.length) return;
     const knownSeq = Math.min(seq, this.trace.length - 1);
-    this.pause();
+    this.pauseByReader();
     this.seek(timeInFilm(this.trace, knownSeq), this.trace.stepEnd(knownSeq));
   }
 
@@ -67,7 +67,7 @@ export class Steps {
    * @param {Direction} direction
    */
   step(direction) {
-    this.pause();
+    this.pauseByReader();
     const count = this.trace.stepFrom(this.count, direction);
     const isBeyondEnd = count === this.count && direction > 0;
     if (isBeyondEnd && this.port) {
@@ -94,7 +94,7 @@ export class Steps {
       if (direction > 0) this.goNow();
       return;
     }
-    this.pause();
+    this.pauseByReader();
     this.seek(Math.max(stop.time, this.trace.time[stop.seq]), this.trace.stepEnd(stop.seq));
     this.announce(stop.text);
   }
@@ -104,7 +104,7 @@ export class Steps {
    * @param {Direction} direction
    */
   jumpToViolation(direction) {
-    this.pause();
+    this.pauseByReader();
     const [stepStart] = this.trace.stepAt(this.count);
     const marks = [...this.trace.marks].sort((a, b) => a.seq - b.seq);
     const mark = direction > 0
