@@ -201,6 +201,9 @@ many = model_check(
     (
         ModelSetting(n=2, limit=5_000, may_be_incomplete=GROWING_NUMBERS),
         ModelSetting(n=2, rounds=2, limit=MAX_STATES),
+        # Only processes that enter again and again can starve a third. The filter lock, a
+        # tournament and Szymanski's lock stay below this limit, so the search proves them.
+        ModelSetting(n=3, limit=20_000, may_be_incomplete=GROWING_NUMBERS),
         ModelSetting(n=3, rounds=1, limit=MAX_STATES),
         ModelSetting(
             n=4,

@@ -66,8 +66,8 @@ class ModelSetting:
         limit: The maximum number of states to visit.
         random_walks: How many random walks follow if that limit is reached.
         may_be_incomplete: The reason why a correct program may reach the limit. Without one, such
-            a program earns nothing. Even with one, a process must not be able to wait through ever
-            new states while the others go on forever.
+            a program earns nothing. Even with one, neither of two processes may be able to wait
+            through ever new states while the other goes on forever.
     """
 
     n: int
@@ -247,7 +247,8 @@ def _search_all(
     settings: Sequence[ModelSetting],
     explain: Callable[[Counterexample], tuple[str, str, str]],
 ) -> str | Violation | Counterexample:
-    summaries = []
+    complete_searches: list[str] = []
+    incomplete_searches: list[str] = []
     settled_sizes = set()  # the numbers of processes that were searched for any number of rounds
     for setting in settings:
         if setting.n in settled_sizes:
@@ -256,13 +257,24 @@ def _search_all(
         if result.counterexample is not None:
             return _explained(result.counterexample, *explain(result.counterexample))
         _check_rounds(result, setting)
-        if result.has_endless_wait or not (result.complete or setting.may_be_incomplete):
+        # With more than two processes, even the waits of the bakery lock exceed the budget for
+        # following them. There, only a cycle that is found on the way counts against a lock.
+        has_endless_wait = result.has_endless_wait and setting.n == 2
+        if has_endless_wait or not (result.complete or setting.may_be_incomplete):
             return _unfinished_search(result, setting)
 
+        summaries = complete_searches if result.complete else incomplete_searches
         summaries.append(_describe_search(result, setting))
         if result.complete and setting.rounds is None:
             settled_sizes.add(setting.n)
-    return "it holds in " + ", and in ".join(summaries)
+
+    verdict = "it holds in " + ", and in ".join(complete_searches)
+    if incomplete_searches:
+        verdict += (
+            ". Beyond that, nothing is proved: the search found no violation, but stopped after "
+            + ", and after ".join(incomplete_searches)
+        )
+    return verdict
 
 
 def _check_rounds(result: SearchResult, setting: ModelSetting) -> None:
@@ -310,8 +322,8 @@ def _describe_search(result: SearchResult, setting: ModelSetting) -> str:
         return f"all {result.states:,} states {scope}"
 
     if setting.random_walks:
-        scope += f", plus {setting.random_walks} random walks beyond those states"
-    return f"the first {setting.limit:,} states {scope} (the state space was not exhausted)"
+        scope += f", plus {setting.random_walks} random walks"
+    return f"the first {setting.limit:,} states {scope}"
 
 
 def _unfinished_search(result: SearchResult, setting: ModelSetting) -> Violation:

@@ -114,3 +114,10 @@ def test_a_node_that_does_not_decide_is_shown_the_conflicting_votes_that_it_has_
     violation = LAB.run(mutant.program, "lies", LAB.known_seed(mutant, "lies")).violation
     traitors_votes = {fact.text for fact in violation.evidence if "signed by n1" in fact.text}
     assert len(traitors_votes) == 2 and all("round 0" in text for text in traitors_votes)
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_validator_without_locks_or_timeouts_gets_nothing_for_locks():
+    result = LAB.judge(LAB.wrong("never-leaves-round-0-so-no-lock-is-needed"), parts=["locks"])
+    assert result.score == 0
+    assert "n2 and n4 decide without n1" in result.parts[0].message

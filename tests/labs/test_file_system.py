@@ -19,3 +19,9 @@ def test_a_boot_from_a_corrupted_disk_is_read_as_one_step() -> None:
 def test_the_audit_alone_exposes_copies_that_are_not_on_the_disks() -> None:
     run = FILES.run(FILES.wrong("shows-copies-that-it-does-not-keep"), "master", 0)
     assert run.violation is not None and run.violation.cause == ("Replication", "audit")
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_time_to_heal_does_not_include_garbage_collection() -> None:
+    result = FILES.judge(FILES.wrong("never-tidies-up"), parts=["one dies"])
+    assert result.score == result.max, result.parts[0].message

@@ -86,3 +86,24 @@ def test_a_search_that_cannot_finish_earns_nothing_and_names_the_growing_variabl
     violation = judge(suite.build(suite.wrong("barges-in-after-many-tries")), [0])
     assert violation.cause == ("Finite state space", "unbounded")
     assert "the variable `tries` keeps growing" in violation.message
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_lock_that_is_fair_for_two_but_starves_a_third_process_gets_nothing():
+    suite = lab_suite(NAME)
+    result = suite.judge(suite.wrong("two-take-turns-and-starve-a-third"), range(1), {"many"})
+    assert result.score == 0
+    assert result.parts[0].cause == ("Starvation freedom", "overtaken")
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_search_that_stops_at_its_limit_is_not_reported_as_a_proof():
+    suite = lab_suite(NAME)
+    settings = [
+        ModelSetting(n=2, limit=300, may_be_incomplete="the numbers grow"),
+        ModelSetting(n=2, rounds=1),
+    ]
+    judge = model_check("ManyLock", Lock, ["Register"], settings, explain_lock)
+    proved, unproved = judge(suite.build(suite.solution), [0]).split("nothing is proved")
+    assert "it holds in all" in proved and "1 round each" in proved and "300" not in proved
+    assert "stopped after the first 300 states of 2 processes" in unproved

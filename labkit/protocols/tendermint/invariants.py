@@ -122,13 +122,19 @@ class _MessageLogs:
         return not has_voted and len(self.genuine[node].get(statement, ())) == self.quorum - 1
 
 
-def _signatures(past: Past, envelope: Envelope) -> Iterator[_Signature]:
+def statements_in(envelope: Envelope) -> Iterator[tuple[Statement, dict[str, Any]]]:
+    """Yield each proposal and vote in a message, also inside a batch, with all its fields."""
     for fields in messages_in(plain(envelope.message)):
         kind = fields["$"]
         round = fields.get("round")
         value = fields.get("value")
         if kind in KINDS and isinstance(round, int) and isinstance(value, str | None):
-            yield Statement(kind, round, value), str(fields.get("signer")), past.verify(fields)
+            yield Statement(kind, round, value), fields
+
+
+def _signatures(past: Past, envelope: Envelope) -> Iterator[_Signature]:
+    for statement, fields in statements_in(envelope):
+        yield statement, str(fields.get("signer")), past.verify(fields)
 
 
 def _logs(past: Past, step: Step | None = None) -> _MessageLogs:

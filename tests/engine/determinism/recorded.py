@@ -35,7 +35,7 @@ PROTOCOLS_FOLDER = Path(labkit.protocols.__file__).parent
 HAS_FEWER_STATES = sys.version_info >= (3, 14)
 DIGESTS_WITH_FEWER_STATES = {
     "mutual-exclusion two": "36ddfebf49408d98",
-    "mutual-exclusion many": "b8d3dd589cd6fb79",
+    "mutual-exclusion many": "6ec21d9bfc3db85c",
 }
 
 
