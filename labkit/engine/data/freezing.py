@@ -1,9 +1,12 @@
 """Converts a program's state into a hashable key, so that a search can recognize visited states.
 
-Equal keys imply equal future behaviour. A key therefore distinguishes 1 from True and 1.0, and two
-aliases of one list from two equal lists. A suspended coroutine is a chain of frames, each
-identified by its instruction, its local variables and its value stack (such as the iterator of a
-`for`), which CPython exposes to the garbage collector.
+Equal keys imply equal future behaviour. A key therefore distinguishes 1 from True and 1.0, two
+aliases of one list from two equal lists, and two orders of a dict's items. A suspended coroutine is
+a chain of frames, each identified by its instruction, its local variables and its value stack (such
+as the iterator of a `for`), which CPython exposes to the garbage collector.
+
+The exception is the order of a set, which a key keeps only if the items are integers. The hashes of
+strings and objects differ between processes, and the number of states would differ with them.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ import msgspec
 _OWN_KEY_TYPES = frozenset({int, str, bytes, type(None)})
 _COMPARED_BY_IDENTITY = (type, types.ModuleType, types.BuiltinFunctionType, types.CodeType)
 _SUSPENDABLE = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
+_SLOTS_OF_ENGINE = ("_process", "send")  # Every `Node` has these.
 _EMPTY_CELL = types.CellType()
 _PICKLE_PROTOCOL = 4  # the protocol that the `copy` module uses
 
@@ -51,6 +55,14 @@ def freeze(
     if type(value) in _OWN_KEY_TYPES:
         return value
     return _Freezer(known or {}, ignored_locals).freeze(value)
+
+
+def attributes_of(node: Any) -> dict[str, Any]:
+    """Return the attributes of a node, including those in slots that its program has declared."""
+    state = object.__getstate__(node)
+    _, slots = state if type(state) is tuple else (state, {})
+    own_slots = {name: value for name, value in slots.items() if name not in _SLOTS_OF_ENGINE}
+    return vars(node) | own_slots
 
 
 class _Freezer:
@@ -91,14 +103,19 @@ class _Freezer:
         if kind is list:
             return (kind, *map(freeze, value))
         if kind is dict:
-            items = [(freeze(key), freeze(item)) for key, item in value.items()]
-            return (kind, *sorted(items, key=repr))
+            return (kind, *[(freeze(key), freeze(item)) for key, item in value.items()])
         if kind is set or kind is frozenset:
+            if all(type(item) is int for item in value):
+                return (kind, *value)
             return (kind, *sorted(map(freeze, value), key=repr))
         if isinstance(value, msgspec.Struct):
             return (kind, *[freeze(getattr(value, name)) for name in value.__struct_fields__])
         if isinstance(value, types.FunctionType):
-            return (kind, value.__code__, freeze(value.__defaults__), freeze(value.__closure__))
+            contents = (value.__defaults__, value.__kwdefaults__, value.__closure__, vars(value))
+            return (kind, value.__code__, *map(freeze, contents))
+        if isinstance(value, types.MethodType):
+            # Pickling names a method, but decorated or overridden methods can share a name.
+            return (kind, freeze(value.__func__), freeze(value.__self__))
         if isinstance(value, types.CellType):
             return (kind,) if value == _EMPTY_CELL else (kind, freeze(value.cell_contents))
         if isinstance(value, _SUSPENDABLE):

@@ -94,7 +94,8 @@ class Server(Node):
     @on(Prepared)
     def prepared(self, msg, sender):
         if not self.decided and msg.ballot == self.ballot:
-            self.prepares[sender] = msg.accepted
+            # Stateright's maps have no order. A dict has one, which would add states.
+            self.prepares = dict(sorted({**self.prepares, sender: msg.accepted}.items()))
             if len(self.prepares) == self.majority():
                 before = [accepted for accepted in self.prepares.values() if accepted is not None]
                 if before:
