@@ -423,6 +423,8 @@ def resolve_inputs(
 ) -> list[tuple[Any, ...]]:
     """Return the assignments of inputs to processes: the given one, or else all possible ones."""
     if inputs is None:
+        if not program.inputs:
+            raise LabkitError(f"{program.__name__}.inputs is empty: list the possible inputs")
         return list(itertools.product(program.inputs, repeat=n))
     if len(inputs) != n:
         raise LabkitError(f"inputs={inputs!r}: pass one input for each of the {n} processes")

@@ -47,6 +47,7 @@ def _line_budget() -> Iterator[None]:
     """Raise ProgramError in a program that loops without taking a step, instead of hanging."""
     lines_left = MAX_LINES_PER_STEP
     previous_tracer = sys.gettrace()
+    errors: list[ProgramError] = []
 
     def count_line(frame: FrameType, event: str, arg: Any) -> Any:
         nonlocal lines_left
@@ -56,10 +57,12 @@ def _line_budget() -> Iterator[None]:
             return None
         lines_left -= 1
         if lines_left < 0:
-            raise ProgramError(
+            error = ProgramError(
                 f"{MAX_LINES_PER_STEP:,} lines ran without a step: does this loop await a shared "
                 "object each time?"
             )
+            errors.append(error)
+            raise error
         return count_line
 
     sys.settrace(count_line)
@@ -67,6 +70,8 @@ def _line_budget() -> Iterator[None]:
         yield
     finally:
         sys.settrace(previous_tracer)
+        if errors:  # The program may have caught it.
+            raise errors[0]
 
 
 def local_replayer(

@@ -312,6 +312,8 @@ def _check_determinism(graph: Graph) -> None:
 
 def _add_remarks(result: SearchResult) -> None:
     result.remarks += [text.removesuffix(".") for text in limitations()]
+    if not result.holds:
+        result.remarks.append("No property was checked, except that no process raises an exception")
     table = result.graph.table
     if table.counters:
         result.remarks.append(

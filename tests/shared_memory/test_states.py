@@ -1,7 +1,11 @@
 """Tests when the model checker merges states, and how it reports invalid programs."""
 
 import contextlib
+import copy
 import threading
+from collections import Counter, OrderedDict, defaultdict, deque
+from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
@@ -61,6 +65,60 @@ def test_1_and_true_are_different_values():
     assert set(search(Typed, 2).outcomes()) == {("int", "int"), ("int", "bool"), ("bool", "bool")}
 
 
+@pytest.mark.parametrize("make_mapping", [dict, OrderedDict, Counter, partial(defaultdict, int)])
+def test_two_orders_of_a_mapping_are_different_states(make_mapping):
+    class FirstKey(Process):
+        x = Register(0)
+
+        async def run(self):
+            if self.me == 1:
+                return await self.x.write(1)
+            keys = make_mapping()
+            keys.update({"a": 1, "b": 1} if await self.x.read() else {"b": 1, "a": 1})
+            await self.step()
+            return next(iter(keys))
+
+    assert search(FirstKey, 2).outcomes() == [("a", None), ("b", None)]
+
+
+def test_an_attribute_in_a_slot_distinguishes_states():
+    class Slotted(Process):
+        __slots__ = ("seen",)
+        x = Register(0)
+
+        async def run(self):
+            self.seen = await self.x.read()
+            await self.x.write(1)
+            return self.seen
+
+    assert search(Slotted, 2).outcomes() == [(0, 0), (0, 1), (1, 0)]
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        (1, 1.0),
+        (0.0, -0.0),
+        ([1], (1,)),
+        ({1: 0}, {True: 0}),
+        ({1}, {True}),
+        ({1}, frozenset({1})),
+        (set([0, 8]), set([8, 0])),  # noqa: C405
+        (deque([1], maxlen=1), deque([1])),
+        (defaultdict(int), defaultdict(list)),
+        (SimpleNamespace(a=1, b=1), SimpleNamespace(b=1, a=1)),
+    ],
+)
+def test_similar_values_that_a_program_can_tell_apart_have_different_keys(first, second):
+    assert freeze(first) != freeze(second)
+    assert freeze(first) == freeze(copy.copy(first))
+
+
+def test_a_search_without_properties_says_so():
+    assert "No property was checked" in search(Count, 1).text()
+    assert "No property was checked" not in search(Peterson, 2).text()
+
+
 def test_incomparable_variable_adds_a_remark_and_keeps_the_outcomes():
     class HoldsThreadLock(Count):
         async def run(self):
@@ -69,7 +127,7 @@ def test_incomparable_variable_adds_a_remark_and_keeps_the_outcomes():
 
     result = search(HoldsThreadLock, 2, rounds=2)
     assert result.outcomes("x") == search(Count, 2, rounds=2).outcomes("x")
-    assert "lock" in result.remarks[0]
+    assert "lock" in result.remarks[-1]
 
 
 @pytest.mark.usefixtures("slow")
@@ -124,6 +182,7 @@ def test_state_in_a_class_attribute_is_detected_as_nondeterminism():
         (lambda: search(Peterson, 2, rounds=0), "number of rounds"),
         (lambda: search(Peterson, 2, properties=["mutex"]), "is not a property"),
         (lambda: search(FromTestAndSet, 2, inputs=(1,)), "one input for each of the 2"),
+        (lambda: search(type("Empty", (Count,), {"inputs": ()}), 2), "Empty.inputs is empty"),
         (lambda: play(Peterson, 2, [0, 2]), "step 2 of the schedule is 2"),
         (lambda: play(Peterson, 2, [(0, True)]), "has no outcome True"),
         (lambda: play(Count, 1, [0, 0, 0], rounds=1), "p0 has finished"),
@@ -154,6 +213,16 @@ def test_a_loop_that_takes_no_step_is_stopped():
                 pass
 
     assert "lines ran without a step" in search(Stale, 2).counterexample.violation.message
+
+
+def test_a_program_cannot_catch_the_error_that_stops_its_loop():
+    class Careful(Process):
+        async def run(self):
+            with contextlib.suppress(Exception):
+                while True:
+                    pass
+
+    assert "lines ran without a step" in search(Careful, 1).counterexample.violation.message
 
 
 def test_custom_invariant_is_checked():
