@@ -126,6 +126,7 @@ def explore(
         workload: A function of a `Scenario`, or a `Script`. If it injects faults, as with
             `s.attack(seconds=3)`, it is the whole run. Otherwise the model's faults occur from its
             start, and a repair and a calm period follow. An AssertionError in it is a violation.
+            An exhaustive search takes only a `Script`.
         rules: `Rule`s, `invariant`s, and functions of a trace or of a parameter called `history`
             that return a `Violation` or None. An exception in a node is always a violation.
         model: The clusters, latencies and faults. The default is `DEFAULT_MODEL`: three nodes that

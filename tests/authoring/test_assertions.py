@@ -16,7 +16,7 @@ from labkit.course.publish.contract import contract
 from labkit.course.publish.scaffold import TEMPLATE
 from labkit.engine.data import tracebacks
 from labkit.errors import LabkitError
-from labkit.explore import explore
+from labkit.explore import Script, explore
 from labkit.explore.scenarios import assertions
 from tests.harness.suites import REPOSITORY
 
@@ -200,7 +200,8 @@ def test_a_failed_assertion_in_an_invariant_is_its_violation(body, message):
 def test_a_search_reports_a_failed_assertion_in_an_invariant(strategy):
     rules = [invariant_that_does("helper(number)")]
     model = SystemModel(clusters=1, asynchronous=True)
-    report = explore(Durable, set_seven, rules, model, strategy=strategy)
+    script = Script(c1=[("n1", Set(number=7))])
+    report = explore(Durable, script, rules, model, strategy=strategy)
     assert report.counterexample.violation.message == "n1 has 7"
 
 

@@ -12,15 +12,12 @@ from types import CoroutineType
 from typing import Any
 
 from labkit.engine.data.coroutines import not_awaited
+from labkit.engine.data.values import SymbolicNumber
 from labkit.errors import HandlerError, UnknownNode
 
 # Each boot numbers its calls in a separate range of this size, so that a late reply to a call from
 # before a crash is never mistaken for the reply to a new call.
 CALLS_PER_BOOT = 1 << 32
-
-
-class SymbolicNumber(float):
-    """A random number whose value an exhaustive search leaves open. It must not be converted."""
 
 
 def seconds(value: Any, meaning: str) -> float:

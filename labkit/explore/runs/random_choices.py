@@ -13,17 +13,19 @@ import random
 from collections.abc import Sequence
 from typing import Any, NoReturn
 
-from labkit.engine.runtime.arguments import SymbolicNumber
+from labkit.engine.data.values import SymbolicNumber
+from labkit.engine.runtime.uncatchable import Uncatchable
 
 # Every outcome of a draw is a branch of the search. A draw with more outcomes needs an exact
 # search.
 MAX_OUTCOMES = 64
 
 
-class Unsearchable(Exception):
+class Unsearchable(Uncatchable, Exception):
     """A node depends on something that the untimed search abstracts away.
 
-    The text is worded to follow "because".
+    A node that could catch this would take a path that no real run takes, and the search would
+    miss the real ones. The text is worded to follow "because".
     """
 
 
@@ -154,11 +156,16 @@ class Interval(SymbolicNumber):
         return not self > other
 
     def __eq__(self, other: object) -> bool:
-        if isinstance(other, Interval):
-            return (self.low, self.high) == (other.low, other.high)
-        if isinstance(other, int | float) and self.low <= other <= self.high:
+        if other is self:
+            return True
+        if not isinstance(other, int | float):
+            return False
+        if self.low <= upper_bound(other) and lower_bound(other) <= self.high:
             self._refuse()
         return False
+
+    def __ne__(self, other: object) -> bool:  # That of `float` would compare the nominal value.
+        return not self == other
 
     def __hash__(self) -> int:
         return hash((self.low, self.high))
@@ -167,11 +174,15 @@ class Interval(SymbolicNumber):
         """Let `freeze` identify an interval by its bounds."""
         return Interval, (self.low, self.high)
 
+    def refuse_copy(self) -> NoReturn:
+        raise Unsearchable("it sends or stores a continuous random value")
+
     def _refuse(self, *_: Any) -> NoReturn:
         raise Unsearchable("it branches on a continuous random value")
 
     __bool__ = __int__ = __float__ = __trunc__ = __round__ = __floor__ = __ceil__ = _refuse  # type: ignore[assignment]
     __rtruediv__ = __floordiv__ = __mod__ = __pow__ = __rpow__ = _refuse  # type: ignore[assignment]
+    __abs__ = __pos__ = __rfloordiv__ = __rmod__ = __divmod__ = __rdivmod__ = _refuse  # type: ignore[assignment]
 
     def __repr__(self) -> str:
         return f"Interval({self.low:g}, {self.high:g})"

@@ -46,7 +46,7 @@ def find_gaps(experiment: Experiment, coverage: Coverage) -> list[Gap]:
     """Return the gaps of a search, whose runs had this coverage."""
     gaps = [*_gaps_in_model(experiment, coverage), *_gaps_in_time(experiment, coverage)]
     for rule in experiment.rules:
-        if gap := _gap_of_rule(rule, experiment, coverage):
+        if gap := gap_of_rule(rule, experiment, coverage):
             gaps.append(gap)
     return gaps
 
@@ -135,7 +135,8 @@ def _how_to_lengthen(experiment: Experiment) -> str:
     return "Make more runs. A run is only as long as its budget allows, so steps= may be too low."
 
 
-def _gap_of_rule(rule: Property, experiment: Experiment, coverage: Coverage) -> Gap | None:
+def gap_of_rule(rule: Property, experiment: Experiment, coverage: Coverage) -> Gap | None:
+    """Return a gap if a rule had nothing to check in a search with this coverage."""
     finding = f"the rule {name_of(rule)} checked nothing"
     if isinstance(rule, Rule):
         if rule.title in coverage.applied_rules:

@@ -16,16 +16,27 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from labkit.engine.data import changes
 from labkit.engine.data.envelope import Envelope
-from labkit.engine.data.freezing import NotComparable, freeze
+from labkit.engine.data.freezing import NotComparable, attributes_of, freeze
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.timers import Timer
 from labkit.errors import LabkitError
 from labkit.explore.runs.isolated_node import CrashPoint, Harness, NodeSpec
-from labkit.explore.runs.random_choices import EnumeratedRandom, lower_bound, nominal, upper_bound
+from labkit.explore.runs.random_choices import (
+    EnumeratedRandom,
+    Interval,
+    lower_bound,
+    nominal,
+    upper_bound,
+)
 
 # The search turns automatic garbage collection off, but discarded processes form cycles. They are
 # collected whenever this many new events have been computed.
 GC_INTERVAL = 500
+
+# The search leaves out these rare cases. Its verdict names those that apply to the program.
+NO_CRASH_IN_FIRST_BOOT = "no crash during a first boot"
+NO_PARTIAL_SYNC = "a crash within a step loses all unsynced writes"
+ONE_RANDOM_VALUE = "with one choice of the random numbers in public attributes"
 
 Value = TypeVar("Value")
 
@@ -141,6 +152,9 @@ class NodeStates:
         exact: Whether nodes may read their clocks and branch on any random number. Each then has a
             clock that advances with its events, and the random numbers of one seed. Its state is
             identified by its whole sequence of events, so far fewer states are merged.
+
+    Attributes:
+        bounds: A phrase for each kind of behaviour that the nodes have and the search leaves out.
     """
 
     def __init__(
@@ -149,6 +163,7 @@ class NodeStates:
         self.specs = {spec.id: spec for spec in specs}
         self.states: InternTable[NodeState] = InternTable()
         self.envelopes: InternTable[Envelope] = InternTable()
+        self.bounds: set[str] = set()
         self._clients = frozenset(clients)
         self._may_crash = may_crash
         self._exact = exact
@@ -162,9 +177,17 @@ class NodeStates:
         return self.envelopes.intern(envelope, key=(sender, receiver, freeze(message), call, reply))
 
     def first_boots(self, id: str) -> list[Effect]:
-        """Return the possible outcomes of a node's first boot."""
+        """Return the possible outcomes of a node's first boot, without a crash in it."""
         unbooted_state = self.states.intern(NodeState(), key=(id, "new"))
-        return self.effects(id, unbooted_state, "start")
+        effects = self.effects(id, unbooted_state, "start")
+        if any(effect.event.until for effect in effects):
+            self.bounds.add(NO_CRASH_IN_FIRST_BOOT)
+        return [effect for effect in effects if not effect.event.until]
+
+    @property
+    def has_only_boots(self) -> bool:
+        """Whether nothing has happened to any node after its first boot."""
+        return all(action == "start" for _, _, action, _ in self._effects)
 
     def effects(self, id: str, state: int, action: str, target: int = 0) -> list[Effect]:
         """Return all possible outcomes of an event at the node `id` in a local state."""
@@ -190,6 +213,8 @@ class NodeStates:
             effects.append(self._read_effect(harness, state_before, event))
 
             if self._may_crash and action != "crash":
+                if harness.has_delayed_sync:
+                    self.bounds.add(NO_PARTIAL_SYNC)
                 for point in harness.crash_points:
                     interrupted_event = event._replace(until=point)
                     crashing_harness = self._restore_harness(id, state_before)
@@ -267,9 +292,15 @@ class NodeStates:
         index = self.states.intern(state, key)
         is_new = self.states[index] is state
         if is_new and harness.process is not None:
-            watcher = changes.Watcher(harness.process.node, substitute=nominal)
+            watcher = changes.Watcher(harness.process.node, substitute=self._value_for_rules)
             changes.apply(state.attributes, watcher.changes() or {}, "own")
         return Effect(event, index, state.sent)
+
+    def _value_for_rules(self, value: Any) -> Any:
+        """Return what a rule sees in place of a constant in a public attribute."""
+        if isinstance(value, Interval):
+            self.bounds.add(ONE_RANDOM_VALUE)
+        return nominal(value)
 
     def _state_key(self, harness: Harness, state: NodeState) -> tuple[Any, ...]:
         """Return a key such that states with equal keys behave equally from now on."""
@@ -301,7 +332,7 @@ class NodeStates:
         keys_by_object_id |= {id(timer): ("timer", index) for index, timer in enumerate(timers)}
 
         contents = [
-            vars(process.node),
+            attributes_of(process.node),
             process.disk.autosync,
             harness.durable,
             harness.unsynced,

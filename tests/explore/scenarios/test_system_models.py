@@ -236,11 +236,13 @@ def test_an_adversary_makes_the_same_runs_as_explore():
 
 # --- invariants
 
+TWO_PINGS = Script(c1=[("n1", Ping()), ("n1", Ping())])
+
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("strategy", ["auto", "nemeses", "chains", "pct", "exhaustive"])
 def test_an_invariant_is_checked_in_every_strategy(strategy):
-    report = search(Counter, calls, [boots_once], strategy=strategy, runs=200)
+    report = search(Counter, TWO_PINGS, [boots_once], strategy=strategy, runs=200)
     assert report.counterexample.violation.property == "boots_once"
 
 
@@ -305,7 +307,7 @@ def test_an_exhaustive_search_refuses_a_model_that_bounds_delays():
 @pytest.mark.usefixtures("slow")
 def test_an_exhaustive_search_has_the_faults_of_the_model_and_states_their_bounds():
     assert "(no crashes, no duplicates)" in all_orders().headline()
-    assert "(at most 1 crash, no restarts, no duplicates)" in all_orders(NodeLoss()).headline()
+    assert "(at most 1 crash, no restarts, no duplicates, " in all_orders(NodeLoss()).headline()
     assert all_orders(Crashes()).counterexample
 
 
@@ -341,5 +343,5 @@ def test_a_goal_beyond_the_depth_makes_the_verdict_unknown():
     def two_pings(moment):
         return moment.state["n1"]["pings"] == 2
 
-    report = all_orders(workload=calls, goals=[two_pings], depth=2)
+    report = all_orders(workload=TWO_PINGS, goals=[two_pings], depth=2)
     assert report.outcome == "unknown"

@@ -56,7 +56,7 @@ def after(calls):
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("program", [Player, Coroutine])
 def test_an_interrupted_exhaustive_search_returns_a_report(program):
-    report = all_orders(program, drive, [after(8)], size=4, depth=12)
+    report = all_orders(program, None, [after(8)], size=4, depth=12)
     assert report.interrupted
     assert not report
     assert "it was interrupted" in report.headline()

@@ -71,7 +71,7 @@ def test_the_verdict_mentions_the_requested_bound():
 
 @pytest.mark.usefixtures("slow")
 def test_a_lost_reply_leaves_a_request_pending():
-    report = all_orders(AskingOnce, Script(c1=write), atomic, size=3, depth=4, losses=1, crashes=1)
+    report = all_orders(AskingOnce, Script(c1=write), atomic, size=3, depth=12, losses=1, crashes=1)
     assert report
 
 
@@ -200,19 +200,6 @@ def test_a_crash_between_two_writes_is_found(program, holds):
 
 
 # --- scripts
-
-
-def drive(s):
-    s.invoke("c1", "n1", Put(value=1))
-    s.call("c2", "n1", Get())
-    s.call("c2", "n2", Get())
-
-
-@pytest.mark.usefixtures("slow")
-def test_client_requests_are_taken_from_a_fault_free_run_of_the_workload():
-    report = all_orders(Eager, drive, atomic, size=2, depth=14)
-    assert "c1 asks Put(value=1) of n1; c2 asks Get() of n1, then Get() of n2" in report.text()
-    assert not report
 
 
 @pytest.mark.usefixtures("slow")
