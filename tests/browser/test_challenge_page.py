@@ -229,7 +229,7 @@ def test_a_solution_that_fails_does_not_keep_the_challenge_from_opening(page: Pa
 
 
 def test_a_line_drawn_between_the_nodes_splits_them(page: Page):
-    game = Game(COUNTING)
+    game = Game(replace(COUNTING, focus=Focus(watch="count")))
     view = show_without_jupyter(page, game)
     picture = view.box.locator(".lk-picture").bounding_box()
     left_node = view.node("n1").locator(".lk-emblem").bounding_box()

@@ -35,8 +35,8 @@ def test_a_caption_appears_only_once_its_node_has_changed_colour(page: Page, tmp
     page.wait_for_selector(".lk-words")
     drawn(page)
     frames = page.evaluate(PLAY)
-    heard = [(words, tinted) for words, tinted in frames if " receives " in words]
-    assert heard and all(words.split()[0] in tinted for words, tinted in heard)
+    heard = [(words, tinted) for words, tinted in frames if "“heard” is now" in words]
+    assert heard and all(words.split("'")[0] in tinted for words, tinted in heard)
     assert frames[-1] == [
         "In the end, “heard” is True at n1, n3, n4 and n5.",
         ["n1", "n3", "n4", "n5"],

@@ -19,6 +19,8 @@ class Order(Message):
 
 
 class Shop(Node):
+    drawn = {"watch": "orders"}
+
     def start(self):
         self.orders = 0
 

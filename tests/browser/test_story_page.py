@@ -135,9 +135,7 @@ def test_a_candidates_votes_are_counted_towards_the_quorum(raft: Page, tmp_path)
     seek_to(raft, "n4 needs one more vote")
     expect(raft.locator("[data-disc=n4] .lk-disc-votes")).to_have_text("votes 2/5")
 
-    raft.goto(
-        Replay(raft_run().trace, ring=True, watch="role").save(tmp_path / "composed.html").as_uri()
-    )
+    raft.goto(Replay(raft_run().trace, ring=True, show=[]).save(tmp_path / "cards.html").as_uri())
     raft.wait_for_selector(".lk-words")
     drawn(raft)
     seek_to(raft, "n4 needs one more vote")
@@ -246,7 +244,7 @@ def test_a_banks_undecided_transaction_is_dashed(page: Page, tmp_path):
 def test_a_shared_memory_shows_its_registers(page: Page, tmp_path):
     cluster = run_together(Peterson, 2, seed=1)
     cluster.run(1.0)
-    page.goto(Replay(cluster.trace, at=1.0).save(tmp_path / "memory.html").as_uri())
+    page.goto(Replay(cluster.trace, at=0.9).save(tmp_path / "memory.html").as_uri())
     expect(page.locator("[data-node=memory] .lk-records .lk-block")).to_have_count(3)
     expect(page.locator(".lk-words")).to_contain_text(re.compile(r"^p\d "))
 
