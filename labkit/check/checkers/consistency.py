@@ -193,8 +193,10 @@ def _check_session_guarantee(views: Views, guarantee: str, max_steps: int) -> Co
         return violation
 
     source_of = {read: sources[0] for read, sources in views.sources.items()}
+    # A read whose source is not known proves nothing, and would pass for one of the initial value.
+    operations = [op for op in views.operations if op not in views.ambiguous]
     try:
-        stale_read = first_stale_read(views.operations, source_of, guarantee, StepBudget(max_steps))
+        stale_read = first_stale_read(operations, source_of, guarantee, StepBudget(max_steps))
     except BudgetExceeded:
         why = "The search reached its step limit before all reads were checked."
         return Conclusion(UNKNOWN, why)

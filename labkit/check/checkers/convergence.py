@@ -63,13 +63,29 @@ def check_strong_eventual(operations: list[Op], model: Any) -> Conclusion:
     Only a list reveals both: its elements are the updates, and their order is the state.
     """
     first_reads: dict[tuple[Any, frozenset[Any]], Op] = {}  # by key and elements
+    opaque_keys = keys_set_to_lists(operations)
     for op in operations:
-        if _is_completed_read(op) and isinstance(op.result, tuple):
+        if _is_completed_read(op) and isinstance(op.result, tuple) and op.key not in opaque_keys:
             first_read = first_reads.setdefault((op.key, frozenset(op.result)), op)
             if _state_read(first_read, model) != _state_read(op, model):
                 why = "Two reads show the same updates in different orders."
                 return Conclusion(VIOLATED, why, op.process, core=(first_read, op))
     return check_eventual(operations, model)
+
+
+def keys_set_to_lists(operations: list[Op]) -> set[Any]:
+    """Return the keys to which a whole list is written.
+
+    In any other list that a read returns, each element stands for the update that has added it.
+    """
+    writes = [op for op in operations if op.f in (*REGISTER_WRITES, "cas")]
+    return {write.key for write in writes if isinstance(value_written(write), tuple)}
+
+
+def value_written(update: Op) -> Any:
+    """Return the value that an update stores or inserts."""
+    is_swap = update.f == "cas" and isinstance(update.value, tuple)
+    return update.value[1] if is_swap else update.value
 
 
 def find_unwritten_read(operations: list[Op], model: Any) -> Conclusion | None:
@@ -80,7 +96,10 @@ def find_unwritten_read(operations: list[Op], model: Any) -> Conclusion | None:
         if op.f not in read_names:
             updates_by_key.setdefault(op.key, []).append(op)
 
+    opaque_keys = keys_set_to_lists(operations)
     for read in filter(_is_completed_read, operations):
+        if read.key in opaque_keys:
+            continue
         if values := _unwritten_values(read, updates_by_key.get(read.key, []), model):
             why = f"{read.process} read {show(values[0])}, which was never written."
             return Conclusion(VIOLATED, why, read.process, core=(read,))
@@ -89,7 +108,7 @@ def find_unwritten_read(operations: list[Op], model: Any) -> Conclusion | None:
 
 def _unwritten_values(read: Op, updates: list[Op], model: Any) -> list[Any]:
     """Return the values or elements in a read's result that are neither initial nor written."""
-    written_values = [update.value[1] if update.f == "cas" else update.value for update in updates]
+    written_values = [value_written(update) for update in updates]
     initial_state = getattr(model, "start", None)
     if _is_set(model) or isinstance(read.result, tuple):
         elements = read.result or ()

@@ -13,9 +13,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from labkit.check.checkers.convergence import keys_set_to_lists, value_written
 from labkit.check.checkers.ordering import RegisterRead, find_order, saturate
 from labkit.check.histories.models import RegisterModel, start_of
-from labkit.check.histories.operation import REGISTER_READS, UNKNOWN, Op
+from labkit.check.histories.operation import REGISTER_READS, REGISTER_WRITES, UNKNOWN, Op
 from labkit.check.histories.runner import StepBudget
 
 # The updates of a register that do not depend on its previous value.
@@ -68,10 +69,14 @@ class Views:
         writers: dict[tuple[Any, Any], list[Op]] = {}  # by key and value
         for op in self.operations:
             if op not in self._reads and (self._is_register or op.f in _INSERTIONS):
-                writers.setdefault((op.key, _value_written(op)), []).append(op)
+                writers.setdefault((op.key, value_written(op)), []).append(op)
 
+        opaque_keys = keys_set_to_lists(self.operations)
         for op in self.operations:
             if op.completed is None:
+                continue
+            if op.key in opaque_keys and op.f not in REGISTER_WRITES:
+                self.ambiguous[op] = None
                 continue
             if _hides_its_sources(op, is_read=op in self._reads):
                 self.ambiguous[op] = None
@@ -303,10 +308,6 @@ def _program_order(ops: list[Op]) -> list[_Edge]:
         if op.completed is not None:
             last_completed[op.process] = op
     return edges
-
-
-def _value_written(op: Op) -> Any:
-    return op.value[1] if op.f == "cas" and isinstance(op.value, tuple) else op.value
 
 
 def _hides_its_sources(op: Op, *, is_read: bool) -> bool:

@@ -33,6 +33,11 @@ TEXTBOOK = {
     "an own write is not seen": ("a:wx=1 a:rx=nil", STRONG | {"read-your-writes"}),
     "an own write is forgotten": ("a:wx=1 a:wx=2 a:rx=1", STRONG | {"read-your-writes"}),
     "a read goes back": ("a:wx=1 a:wx=2 b:rx=2 b:rx=1", STRONG | {"monotonic-reads"}),
+    # Either write may be the newer one, but the reader has to stick to its choice.
+    "a reader returns to a value": (
+        "a:wx=1 b:wx=2 c:rx=1 c:rx=2 c:rx=1",
+        STRONG | {"monotonic-reads"},
+    ),
     "writes arrive out of order": ("a:wx=1 a:wy=1 b:ry=1 b:rx=nil", STRONG | {"monotonic-writes"}),
     "an answer before its question": (
         "a:wx=1 b:rx=1 b:wy=2 c:ry=2 c:rx=nil",
@@ -221,6 +226,22 @@ def test_linearizable_histories_violate_no_model(seed, model):
         assert consistent(history, model, name).outcome != "violated", name
 
 
+@example(values=[1, 2, 1, "read"])
+@example(values=[[], "read", [1, 2], "read", [2, 1], "read"])
+@given(st.lists(st.sampled_from(["read", None, 1, 2, [], [1], [1, 2], [2, 1]]), max_size=8))
+def test_a_register_that_gets_a_value_again_or_a_list_violates_no_model(values):
+    events = []
+    latest = None
+    for value in values:
+        if value != "read":
+            latest = value
+        line = {"process": "a", "f": "get" if value == "read" else "put", "key": "x"}
+        events.append({**line, "type": "invoke", "value": None if value == "read" else value})
+        events.append({**line, "type": "ok", "value": latest})
+    for name in IMPLIES:
+        assert consistent(events, "kv", name).outcome != "violated", name
+
+
 @given(st.integers(0, 2**32), st.integers(2, 9))
 @settings(max_examples=100)
 def test_stronger_models_imply_weaker_ones(seed, size):
@@ -280,6 +301,35 @@ def test_strong_eventual_consistency_requires_the_same_order_of_appends():
         {"process": 1, "type": "ok", "f": "get", "key": "x", "value": [2, 1]},
     ]
     assert consistent(lists, "kv", "strong-eventual").outcome == "violated"
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "outcome"),
+    [([1, 2], [2, 1], "holds"), ([1, 2], [1], "unknown"), ([1, 2], [1, 3], "violated")],
+)
+@pytest.mark.parametrize("model", ["eventual", "strong-eventual"])
+def test_reads_of_a_set_converge_in_any_order_but_invent_no_element(model, first, second, outcome):
+    events = []
+    for process, f, value in [
+        (1, "add", 1),
+        (2, "add", 2),
+        (1, "read", first),
+        (2, "read", second),
+    ]:
+        line = {"process": process, "f": f}
+        events.append({**line, "type": "invoke", "value": value if f == "add" else None})
+        events.append({**line, "type": "ok", "value": value})
+    assert consistent(events, "set", model).outcome == outcome
+
+
+@pytest.mark.parametrize(
+    ("text", "max_steps"),
+    [("a:wx=1 a:wx=2 a:rx=1", 0), ("a:wx=1 a:wx=2 a:rx=1 b:wx=1", 1000)],
+    ids=["no budget", "two writes of the value that is read"],
+)
+def test_a_session_guarantee_that_was_not_fully_checked_does_not_hold(text, max_steps):
+    verdict = consistent(parse_history(text), "kv", "read-your-writes", max_steps=max_steps)
+    assert verdict.outcome == "unknown"
 
 
 def test_the_table_can_be_displayed():
