@@ -15,7 +15,7 @@ import msgspec
 
 from labkit.cluster import Cluster
 from labkit.engine.data.part_messages import kind_for
-from labkit.engine.data.sending import as_declared, is_flat
+from labkit.engine.data.sending import another, as_declared, is_flat
 from labkit.engine.network.network import Machine
 from labkit.engine.runtime.process import Process
 from labkit.grade.sandboxing.processes import unreadable_data
@@ -109,7 +109,7 @@ def _as_given_class(message: Any, namespace: dict[str, Any]) -> Any:
     part, _, class_name = type(message).__name__.rpartition(".")
     given_class: Any = namespace.get(class_name)
     if not (isinstance(given_class, type) and issubclass(given_class, Message)):
-        return message  # The student added this message.
+        return another(message)  # The student added this message. The trace keeps the original.
     if part:
         given_class = kind_for(given_class, part)
     return as_declared(given_class, msgspec.structs.asdict(message))

@@ -14,6 +14,8 @@ from labkit.authoring.parts import Part
 from labkit.check import Violation
 from labkit.course.program.assembly import Program
 from labkit.grade.judging.grader import run
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
 
 GIVEN = """
@@ -156,3 +158,45 @@ def test_given_nodes_behave_the_same_in_a_notebook():
         return Cluster(nodes={id: space[name] for id, name in nodes.items()}, **options)
 
     assert ONE.evaluate(build, range(2)).score == 2
+
+
+VANDAL = """
+from labkit import Message, Node, on
+
+class Ask(Message):
+    items: list[int]
+
+class Vandal(Node):
+    async def start(self):
+        reply = await self.call("n1", Ask(items=[1]), timeout=1.0)
+        reply.items.clear()
+"""
+VICTIM = """
+class Reply(Message):
+    items: list[int]
+
+class Victim(Node):
+    @on(Ask)
+    def ask(self, msg, sender):
+        return Reply(items=msg.items)
+"""
+
+
+@pytest.mark.usefixtures("sandbox")
+@pytest.mark.parametrize("duplicate", [0.0, 1.0], ids=["healthy", "duplicating"])
+def test_a_workload_or_a_given_node_that_changes_a_message_leaves_the_trace_alone(duplicate):
+    cells = [("given", VANDAL), ("solution", VICTIM)]
+    with Child(cells, ["Victim"], probe(), given=["given"]) as child:
+        child.load()
+        cluster = builder(child)(nodes={"n1": "Victim", "n2": "Vandal"})
+        if duplicate:
+            cluster.link(None, None, duplicate=duplicate)
+        cluster.run(0.5)
+        ask = next(cluster.trace.select("send", node="n2")).data
+        operation = cluster.client("c1").invoke("n1", type(ask)(items=[1]))
+        cluster.run(0.5)
+    operation.request.items.clear()
+    operation.reply.items.clear()
+
+    for kind in ("invoke", "send", "ok"):
+        assert {tuple(event.data.items) for event in cluster.trace.select(kind)} == {(1,)}, kind
