@@ -115,10 +115,10 @@ def consistent(
 ) -> Verdict:
     """Check a history against one consistency model.
 
-    Reads are matched to writes by value. So if two writes of a key have the same value, "causal"
-    and the session guarantees may be "unknown". The session guarantees are also "unknown" for
-    operations other than reads and writes. And any search can run out of steps, because deciding
-    sequential consistency is NP-complete (Gibbons and Korach 1997).
+    Reads are matched to writes by value. So if two writes of a key have the same value, or if one
+    writes a list, "causal" and the session guarantees may be "unknown". The session guarantees are
+    also "unknown" for operations other than reads and writes. And any search can run out of steps,
+    because deciding sequential consistency is NP-complete (Gibbons and Korach 1997).
 
     Args:
         history: As for `linearizable`.
