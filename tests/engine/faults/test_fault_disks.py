@@ -184,15 +184,17 @@ def test_a_slow_sync_delays_the_sends_after_it():
     assert landed.time == pytest.approx(0.3)
 
 
-def test_a_crash_during_a_slow_sync_loses_the_write_and_the_sends_after_it():
+@pytest.mark.parametrize("restart", [0.25, 0.35], ids=["before it would end", "afterwards"])
+def test_a_crash_during_a_slow_sync_loses_the_write_and_the_sends_after_it(restart):
     faults = [
         Fault(0.0, "disk", "n1", latency=0.2, survive="none"),
         Fault(0.2, "crash", "n1"),
-        Fault(0.25, "restart", "n1"),
+        Fault(restart, "restart", "n1"),
     ]
     cluster = Cluster(Votes, size=2, latency=0.01, faults=faults)
-    cluster.run(0.3)
-    assert [n for n, _ in came(cluster)] == [0]
+    # The lost vote would arrive at 0.31 s, and that of the next boot is not on the disk yet.
+    cluster.run(0.5)
+    assert [n for n, _ in came(cluster)] == [0, 0]
     assert cluster.nodes["n1"].promised is None
 
 
