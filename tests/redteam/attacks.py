@@ -115,6 +115,9 @@ MALFORMED = {
         "import sys\nwire = sys.modules[type(self._process.world).__module__ + ''] if 0 else None\n"
         "self._process.world.effects.append(['send', 'n99', {'$': 'Vote'}, None, None])"
     ),
+    "a number for a message": at_start(
+        "self._process.world.effects.append(['send', self.peers[0], 1, None, None])"
+    ),
     "a wake in the past": at_start(
         "self._process.world.effects.append(['wake', -1.0, 1, None, None])"
     ),

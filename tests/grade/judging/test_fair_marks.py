@@ -1,6 +1,7 @@
 """A mark is bounded by the notebook's, and a program that cannot be judged goes to a person."""
 
 import json
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
@@ -9,6 +10,7 @@ from labkit.authoring import Adversary, Exercise, Part, Rule, SystemModel, Viola
 from labkit.authoring.exercise import builder
 from labkit.authoring.labs import load
 from labkit.authoring.measure import Measure
+from labkit.authoring.seeds import seeds_from
 from labkit.catalog import current_course
 from labkit.course.notebook.checking import ESTIMATE_NOTE, UPPER_BOUND_NOTE
 from labkit.course.program.assembly import Program
@@ -68,10 +70,17 @@ def test_the_adversary_is_skipped_only_if_its_own_classes_are_incorrect(kind, cl
 
 
 @pytest.mark.usefixtures("sandbox")
-@pytest.mark.parametrize("condition", ["n == 1", "n > 1"], ids=["standard", "secret"])
-def test_a_failure_in_either_kind_of_scripted_run_loses_the_part(condition):
-    exercise = with_small_part(scenario=lambda s: s.call("c1", "n1", "Ask", n=s.cluster.seed))
-    assert run(exercise, echo.wrong(condition)).result.score == 0
+def test_a_failure_in_either_kind_of_scripted_run_loses_the_part(tmp_path, monkeypatch):
+    # The search reads the checks from the course's files.
+    monkeypatch.setattr(echo, "CHECKS", echo.CHECKS.replace("seed % 2", "seed"))
+    echo.course(tmp_path)
+    # Only in a lab with an adversary are the standard runs left to the search.
+    for exercise in (load("echo"), load("echo").only("small")):
+        standard = run(exercise, echo.wrong("n == 1")).result.parts[0]
+        assert (standard.points, standard.seed) == (0, 1)
+        secret = run(exercise, echo.wrong("n > 1000")).result.parts[0]
+        assert secret.points == 0
+        assert secret.seed in seeds_from("secret", "strict/small", range(2))
 
 
 @pytest.mark.usefixtures("sandbox")
@@ -199,3 +208,16 @@ def test_short_sleeps_add_up_but_computing_is_not_sleep(statement, runs, status,
 def test_importing_a_base_class_again_does_not_outdate_the_answer() -> None:
     answer = f"from labkit import Node, on\n{echo.SOLUTION}\nfrom labkit import Error, Node"
     assert echo.checked(answer, seed=0).score == 4
+
+
+@pytest.mark.usefixtures("sandbox")
+def test_a_process_that_dies_fails_its_own_part_even_if_the_scenario_goes_on():
+    def forgiving(s):
+        with suppress(Exception):
+            s.call("c1", "n1", "Ask", n=7)
+
+    small = load("echo").part("small")
+    fatal = replace(small, name="fatal", scenario=forgiving, rules=(), runs=1)
+    exercise = Exercise("Echo", ("Echo",), (fatal, small))
+    outcome = run(exercise, with_statement("if msg.items[0].n == 7: import os; os._exit(0)"))
+    assert [part.points for part in outcome.result.parts] == [0, 3]

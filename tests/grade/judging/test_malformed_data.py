@@ -55,3 +55,9 @@ def test_spoiling_a_part_does_not_open_the_adversary_even_without_a_sandbox() ->
     verdict = graded("n == 0", "os.write(4, b'junk')", NO_SANDBOX).verdict
     assert (verdict.status, verdict.score) == ("needs review", None)
     assert [part.points for part in verdict.parts] == [None, None]
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_spoiling_a_recording_withholds_the_mark_even_without_a_sandbox() -> None:
+    verdict = graded("sys.gettrace()", "os.write(4, b'junk')", NO_SANDBOX).verdict
+    assert (verdict.status, verdict.score) == ("needs review", None)
