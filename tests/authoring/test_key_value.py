@@ -134,6 +134,12 @@ def test_clients_write_unique_words_and_the_empty_string() -> None:
     assert key_value.linearizability()(s.cluster.trace) is None
 
 
+@pytest.mark.parametrize(("hot_percent", "keys"), [(0, "xyz"), (25, "xyzx"), (40, "xyzxx")])
+def test_the_hot_key_gets_its_share_and_the_rest_is_spread_evenly(hot_percent, keys) -> None:
+    load = key_value.Load(["ann"], "xyz", 0.1, write_percent=50, hot_percent=hot_percent)
+    assert load.weighted_keys == list(keys)
+
+
 def test_a_new_client_takes_over_when_the_node_crashes() -> None:
     s = Scenario(Cluster(Store, size=1, seed=1), "test")
     clients = s.spawn(

@@ -107,3 +107,12 @@ def test_the_share_falls_with_the_logarithm_of_the_ratio():
     assert [measure.share([ratio]) for ratio in (1, 2, 4, 8, 16)] == pytest.approx(
         [1, 0.75, 0.5, 0.25, 0]
     )
+
+
+@pytest.mark.parametrize(
+    ("total", "points"), [(3, [1, 1, 1]), (6, [2, 2, 2]), (10, [3.33, 3.34, 3.33])]
+)
+def test_scaled_parts_keep_their_proportions_and_add_up_to_the_total(total, points):
+    parts = tuple(Part(name, name, 1, lambda s: s.wait(0.1), ()) for name in "abc")
+    scaled = Exercise("Lab", ("Chatty",), parts).scaled(total)
+    assert [part.points for part in scaled.parts] == points

@@ -5,7 +5,12 @@ from collections.abc import Callable
 import pytest
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring.common_rules import disk_limit, steady_state_cost, traffic_limit
+from labkit.authoring.common_rules import (
+    disk_limit,
+    shows_attributes,
+    steady_state_cost,
+    traffic_limit,
+)
 from labkit.check import Rule, Violation
 from labkit.errors import LabkitError
 
@@ -41,14 +46,14 @@ class Echo(Node):
         return msg
 
 
-def judge_cost(limit: float, *, crash_between_requests: bool = False) -> Violation | None:
+def judge_cost(limit: float, *, crash_before_request: int | None = None) -> Violation | None:
     """Judge a run in which the metered client Pam makes two requests, which cost 1 each."""
     cluster = Cluster(Echo, size=2)
     cluster.client("ann").call("n1", Ping())
-    cluster.client("pam").call("n1", Ping())
-    if crash_between_requests:
-        cluster.crash("n2")
-    cluster.client("pam").call("n1", Ping())
+    for request in (1, 2):
+        if request == crash_before_request:
+            cluster.crash("n2")
+        cluster.client("pam").call("n1", Ping())
     rule = steady_state_cost(
         lambda past, calls: len(calls), limit, unit="calls", clients=["pam"], requests=2
     )
@@ -62,5 +67,17 @@ def test_a_steady_state_cost_covers_the_calls_of_its_clients() -> None:
     assert "need 2 calls. The limit is 1" in violation.message
 
 
-def test_a_steady_state_cost_is_not_measured_across_a_fault() -> None:
-    assert judge_cost(limit=1, crash_between_requests=True) is None
+def test_a_steady_state_cost_is_measured_right_after_a_fault_but_not_across_one() -> None:
+    assert judge_cost(limit=1, crash_before_request=1) is not None
+    assert judge_cost(limit=1, crash_before_request=2) is None
+
+
+@pytest.mark.parametrize(("value", "is_int"), [(1, True), (True, False), (None, False)])
+def test_a_required_attribute_must_have_its_type(value: object, is_int: bool) -> None:
+    class Voter(Node):
+        def start(self) -> None:
+            self.term = value
+
+    cluster = Cluster(Voter, size=1)
+    cluster.run(0.1)
+    assert (shows_attributes({"term": int})(cluster.trace) is None) == is_int

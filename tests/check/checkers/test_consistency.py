@@ -39,6 +39,10 @@ TEXTBOOK = {
         STRONG | {"monotonic-reads"},
     ),
     "writes arrive out of order": ("a:wx=1 a:wy=1 b:ry=1 b:rx=nil", STRONG | {"monotonic-writes"}),
+    "a later read brings back an overwritten write": (
+        "a:wx=1 a:wy=1 a:wx=2 a:wz=1 b:rz=1 b:ry=1 b:rx=1",
+        STRONG | {"monotonic-writes"},
+    ),
     "an answer before its question": (
         "a:wx=1 b:rx=1 b:wy=2 c:ry=2 c:rx=nil",
         STRONG - {"pram"} | {"writes-follow-reads"},

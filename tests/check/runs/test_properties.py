@@ -2,8 +2,8 @@
 
 import pytest
 
-from labkit import Cluster, Message, Node, on
-from labkit.check import History
+from labkit import Cluster, Error, Message, Node, on
+from labkit.check import History, no_errors
 from labkit.check.runs.client_properties import answers_linearizable, session_history
 from labkit.engine.trace.trace import Trace
 from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy
@@ -216,6 +216,30 @@ def test_attempts_at_one_command_are_one_operation_that_may_take_effect_once() -
     assert "appended once, but c1 reads it 2 times" in at_most_once(cluster.trace).message
     violation = answers_linearizable("kv")(cluster.trace)
     assert violation.property == "Linearizability" and cluster.trace[violation.seq].kind == "ok"
+
+
+def test_a_read_of_a_pending_write_becomes_a_violation_when_that_write_is_refused() -> None:
+    trace = trace_of(
+        ("invoke", "c1", "n1", 1, Append(key="x", value="a", serial=1)),
+        ("invoke", "c2", "n1", 1, Get(key="x")),
+        ("ok", "c2", "n1", 1, Value(value=["a"])),
+        ("invoke", "c2", "n1", 2, Get(key="x")),
+        ("ok", "c2", "n1", 2, Value(value=["a"])),
+        ("ok", "c1", "n1", 1, Error(code=14)),
+    )
+    violation = answers_linearizable("kv")(trace)
+    assert (violation.seq, set(violation.nodes)) == (5, {"c1", "c2"})
+
+
+@pytest.mark.parametrize(("culprit", "is_excused"), [("n1", True), ("n1'", True), ("n2", False)])
+def test_only_a_node_with_a_twin_may_raise_an_exception(culprit, is_excused) -> None:
+    cluster = Cluster(Forgetful, size=2, raise_errors=False)
+    cluster.run(0.1)
+    cluster.twin("n1")
+    cluster.run(0.1)
+    error = {"error": "KeyError: 1", "where": "get"}
+    cluster.trace.record((cluster.now, "error", culprit, None, None, None, error))
+    assert (no_errors(cluster.trace) is None) == is_excused
 
 
 def test_an_answer_may_be_given_later_or_before_the_handler_returns() -> None:

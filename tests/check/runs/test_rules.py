@@ -2,7 +2,7 @@
 
 import pytest
 
-from labkit import Cluster, Fault, Faults, Message, Node, Trace, on
+from labkit import Cluster, Error, Fault, Faults, Message, Node, Trace, on
 from labkit.check import Past, Rule, Undecided, Violation, clients_served, first_violation
 
 LATENCY = 0.01
@@ -333,6 +333,50 @@ def test_clients_must_be_served_although_a_node_was_removed():
         cluster.client("c1").invoke("n2", Copy(value=1), timeout=0.3)
         cluster.run(0.4)
     assert clients_served(1.0)(cluster.trace).nodes == ("c1", "n2")
+
+
+@pytest.mark.parametrize(("reply", "is_late"), [(Done(), False), (Error(code=11), True)])
+def test_a_refusal_does_not_serve_a_client(reply, is_late):
+    class Server(Node):
+        @on(Nap)
+        def nap(self, msg, sender):
+            return reply
+
+    cluster = Cluster(Server, size=1)
+    for _ in range(3):
+        cluster.client("c1").invoke("n1", Nap())
+        cluster.run(0.6)
+    assert (clients_served(1.0)(cluster.trace) is not None) == is_late
+
+
+@pytest.mark.parametrize(("outage", "is_late"), [(False, True), (True, False)])
+def test_a_clients_wait_starts_again_after_an_outage(outage, is_late):
+    cluster = replicas()
+    cluster.client("c1").invoke("n2", Copy(value=1), timeout=0.3)  # A copy gets no reply.
+    cluster.run(0.4)
+    if outage:
+        cluster.crash("n2")
+        cluster.run(1.0)
+        cluster.restart("n2")
+    cluster.run(0.7)
+    cluster.client("c1").invoke("n2", Put(value=1))
+    cluster.run(0.1)
+    assert (clients_served(1.0)(cluster.trace) is not None) == is_late
+
+
+@pytest.mark.parametrize("since", [0.0, 0.2, 0.3, 1.0, 9.0])
+def test_the_steps_since_a_time_include_those_at_that_time(since):
+    past = put(replicas(Fault(0.2, "restart", "n1")))
+    assert past.steps(since=since) == [step for step in past.steps() if step.time >= since]
+
+
+@pytest.mark.parametrize(("options", "is_late"), [({}, True), ({"fair": False}, False)])
+def test_by_default_serving_one_client_does_not_excuse_starving_another(options, is_late):
+    cluster = replicas()
+    for _ in range(3):
+        cluster.client("c2").invoke("n2", Copy(value=1), timeout=0.3)
+        put(cluster, seconds=0.6)
+    assert (clients_served(**options)(cluster.trace) is not None) == is_late
 
 
 # --- the stable period
