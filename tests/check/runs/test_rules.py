@@ -4,6 +4,7 @@ import pytest
 
 from labkit import Cluster, Error, Fault, Faults, Message, Node, Trace, on
 from labkit.check import Past, Rule, Undecided, Violation, clients_served, first_violation
+from labkit.engine.trace.faults_in_force import MAX_NORMAL_LATENCY
 
 LATENCY = 0.01
 
@@ -319,6 +320,14 @@ def test_a_deadline_expires_in_real_or_in_stable_time(defer, seconds, faults, ti
     assert (found and found.time) == (time and pytest.approx(time))
 
 
+def test_the_end_of_a_run_is_judged_at_its_last_instant_and_not_at_its_last_event():
+    watcher = rule()
+    times = []
+    watcher.on_end(lambda past: times.append(past.now))
+    watcher(replicas().trace)
+    assert times == [1.0]
+
+
 def test_on_stable_fires_once_in_each_long_enough_period():
     watcher = rule()
     times = []
@@ -455,6 +464,14 @@ def test_the_network_is_not_stable_while_a_held_message_is_in_flight(action, rec
     assert Past.of(cluster.trace).period.since is None
     cluster.run(1.0)
     assert Past.of(cluster.trace).period.since == pytest.approx(1.32, abs=LATENCY)
+
+
+@pytest.mark.parametrize(("latencies", "is_stable"), [(1.9, True), (2.1, False)])
+def test_a_delay_counts_as_holding_a_message_from_two_normal_latencies_on(latencies, is_stable):
+    cluster = replicas()
+    put(cluster, seconds=1.99 * LATENCY)  # The message is about to arrive.
+    cluster.delay("n1", "n2", seconds=latencies * MAX_NORMAL_LATENCY)
+    assert (Past.of(cluster.trace).period.since is not None) == is_stable
 
 
 def test_a_dropped_message_begins_a_new_period():

@@ -95,6 +95,15 @@ def test_without_a_sandbox_the_refusal_names_unsafe_and_the_alternatives(
 # --- The same marks
 
 
+@pytest.mark.usefixtures("subprocesses")
+def test_a_part_without_roles_runs_the_labs_first_class(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(echo, "CHECKS", echo.CHECKS.replace('("Echo",)', '("Echo", "Clock")'))
+    echo.course(tmp_path)
+    assert graded(echo.SOLUTION).verdict.score == 4
+
+
 @pytest.mark.parametrize("lab", sampled(LABS, always=["bully"]))
 def test_a_correct_program_and_a_mutant_get_the_marks_of_the_referee(
     lab: str, sandbox: Sandbox
