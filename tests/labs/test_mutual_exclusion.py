@@ -36,6 +36,24 @@ def test_a_lock_that_lets_nobody_in_gets_nothing():
     assert judged(source, {"two"}).score == 0
 
 
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("rounds", [1, 2])
+def test_a_lock_must_make_all_of_its_rounds(rounds):
+    suite = lab_suite(NAME)
+    source = f"""{suite.solution}
+class TwoLock(TwoLock):
+    async def run(self):
+        self.rounds = {rounds}
+        await super().run()
+"""
+    judge = model_check("TwoLock", Lock, ["Register"], [ModelSetting(n=2, rounds=2)], explain_lock)
+    verdict = judge(suite.build(source), [0])
+    if rounds == 2:
+        assert verdict.startswith("it holds")
+    else:
+        assert "stops after 1 critical" in verdict.message
+
+
 def test_a_lock_whose_processes_never_try_gets_nothing():
     source = "class TwoLock(TwoLock):\n    async def run(self):\n        pass"
     result = judged(source, {"two"})

@@ -336,6 +336,19 @@ def test_a_session_guarantee_that_was_not_fully_checked_does_not_hold(text, max_
     assert verdict.outcome == "unknown"
 
 
+@pytest.mark.parametrize(("swapped", "outcome"), [(True, "holds"), (False, "violated")])
+def test_a_failed_compare_and_set_explains_no_read_of_another_process(swapped, outcome):
+    events = [
+        {"process": "a", "type": "invoke", "f": "write", "value": 1},
+        {"process": "a", "type": "ok", "f": "write", "value": 1},
+        {"process": "b", "type": "invoke", "f": "cas", "value": [1, 5]},
+        {"process": "b", "type": "ok", "f": "cas", "value": [1, 5], "result": swapped},
+        {"process": "a", "type": "invoke", "f": "read"},
+        {"process": "a", "type": "ok", "f": "read", "value": 5},
+    ]
+    assert consistent(events, "cas-register", "pram").outcome == outcome
+
+
 def test_the_table_can_be_displayed():
     table = consistency(parse_history("a:wx=1 b:rx=nil b:rx=1"), "kv")
     assert [

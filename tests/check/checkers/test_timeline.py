@@ -48,7 +48,20 @@ def test_writes_lost_in_a_simulated_crash_are_reported():
         found.outcome,
     ) == (5, "violated")
     assert found.sentence.startswith("2 of 5 acknowledged writes are gone.")
+    assert "0 of 5" not in found.sentence
     assert "Afterwards: n1 down, from 1.0" in found.sentence and ">n1 down<" in found.svg()
+
+
+@pytest.mark.parametrize("old", [1, [1, 2]])
+def test_a_write_without_a_reply_makes_later_reads_stale_once_a_read_has_seen_it(old):
+    history = in_turn(
+        ("a", "write", old),
+        ("a", "write", 3, "info"),
+        ("b", "read", old),
+        ("b", "read", 3),
+        ("c", "read", old),
+    )
+    assert [op.process for op in timeline(history).stale] == ["c"]
 
 
 def test_only_acknowledged_writes_are_lost_and_a_write_that_appears_later_was_late():
@@ -194,6 +207,11 @@ def test_each_hermitage_anomaly_is_named(code):
         History(parse_history(HERMITAGE[code], lists=False).events, initial={"x": 0, "y": 0})
     )
     assert f"{code})" in next(iter(verdict.examples().values())).title, verdict
+
+
+def test_the_summary_names_the_strongest_isolation_level_that_holds():
+    write_skew = parse_history("A rx- ry- ax1\nB rx- ry- ay1")
+    assert "satisfies snapshot-isolation but violates" in timeline(write_skew).sentence
 
 
 @pytest.mark.parametrize("lists", [True, False])

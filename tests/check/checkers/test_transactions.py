@@ -193,6 +193,12 @@ def test_each_anomaly_of_registers_is_named(name):
     check_planted(*REGISTERS[name], lists=False)
 
 
+def test_a_cycle_on_one_key_is_named_a_non_repeatable_read():
+    verdict = serializable(parse_history("A rx1 rx-\nB ax1"))
+    names = {anomaly.name: anomaly.known_as for anomaly in verdict.anomalies}
+    assert names["G-single"] == "non-repeatable read"
+
+
 def test_each_edge_of_a_cycle_is_explained():
     verdict = serializable(parse_history("A rx- ry- ax1\nB rx- ry- ay2"))
     (anomaly,) = verdict.anomalies

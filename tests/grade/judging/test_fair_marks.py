@@ -88,7 +88,8 @@ def test_a_failure_in_either_kind_of_scripted_run_loses_the_part(tmp_path, monke
 def test_the_worse_of_the_standard_and_the_secret_measurements_counts(values):
     measurements = iter(values)
     measure = Measure("Cost", "units", lambda trace: next(measurements), full=1, none=4)
-    assert run(with_small_part(measure=measure), echo.SOLUTION).result.score == 1.5
+    (part,) = run(with_small_part(measure=measure), echo.SOLUTION).result.parts
+    assert (part.points, part.is_standard) == (1.5, values[0] == 2)
 
 
 @pytest.mark.usefixtures("sandbox")
