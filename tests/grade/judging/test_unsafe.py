@@ -99,7 +99,8 @@ def test_without_a_sandbox_the_refusal_names_unsafe_and_the_alternatives(
 def test_a_part_without_roles_runs_the_labs_first_class(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(echo, "CHECKS", echo.CHECKS.replace('("Echo",)', '("Echo", "Clock")'))
+    monkeypatch.setattr(echo, "CHECKS", echo.CHECKS.replace('("Echo",)', '("Echo", "Mute")'))
+    monkeypatch.setattr(echo, "SOLUTION", f"{echo.SOLUTION}\nclass Mute(Node):\n    pass\n")
     echo.course(tmp_path)
     assert graded(echo.SOLUTION).verdict.score == 4
 
