@@ -2,8 +2,9 @@
 
 import pytest
 
-from labkit import Cluster, Fault, Faults, Message, Node, Trace, on
+from labkit import Cluster, Error, Fault, Faults, Message, Node, Trace, on
 from labkit.check import Past, Rule, Undecided, Violation, clients_served, first_violation
+from labkit.engine.trace.faults_in_force import MAX_NORMAL_LATENCY
 
 LATENCY = 0.01
 
@@ -319,6 +320,14 @@ def test_a_deadline_expires_in_real_or_in_stable_time(defer, seconds, faults, ti
     assert (found and found.time) == (time and pytest.approx(time))
 
 
+def test_the_end_of_a_run_is_judged_at_its_last_instant_and_not_at_its_last_event():
+    watcher = rule()
+    times = []
+    watcher.on_end(lambda past: times.append(past.now))
+    watcher(replicas().trace)
+    assert times == [1.0]
+
+
 def test_on_stable_fires_once_in_each_long_enough_period():
     watcher = rule()
     times = []
@@ -333,6 +342,50 @@ def test_clients_must_be_served_although_a_node_was_removed():
         cluster.client("c1").invoke("n2", Copy(value=1), timeout=0.3)
         cluster.run(0.4)
     assert clients_served(1.0)(cluster.trace).nodes == ("c1", "n2")
+
+
+@pytest.mark.parametrize(("reply", "is_late"), [(Done(), False), (Error(code=11), True)])
+def test_a_refusal_does_not_serve_a_client(reply, is_late):
+    class Server(Node):
+        @on(Nap)
+        def nap(self, msg, sender):
+            return reply
+
+    cluster = Cluster(Server, size=1)
+    for _ in range(3):
+        cluster.client("c1").invoke("n1", Nap())
+        cluster.run(0.6)
+    assert (clients_served(1.0)(cluster.trace) is not None) == is_late
+
+
+@pytest.mark.parametrize(("outage", "is_late"), [(False, True), (True, False)])
+def test_a_clients_wait_starts_again_after_an_outage(outage, is_late):
+    cluster = replicas()
+    cluster.client("c1").invoke("n2", Copy(value=1), timeout=0.3)  # A copy gets no reply.
+    cluster.run(0.4)
+    if outage:
+        cluster.crash("n2")
+        cluster.run(1.0)
+        cluster.restart("n2")
+    cluster.run(0.7)
+    cluster.client("c1").invoke("n2", Put(value=1))
+    cluster.run(0.1)
+    assert (clients_served(1.0)(cluster.trace) is not None) == is_late
+
+
+@pytest.mark.parametrize("since", [0.0, 0.2, 0.3, 1.0, 9.0])
+def test_the_steps_since_a_time_include_those_at_that_time(since):
+    past = put(replicas(Fault(0.2, "restart", "n1")))
+    assert past.steps(since=since) == [step for step in past.steps() if step.time >= since]
+
+
+@pytest.mark.parametrize(("options", "is_late"), [({}, True), ({"fair": False}, False)])
+def test_by_default_serving_one_client_does_not_excuse_starving_another(options, is_late):
+    cluster = replicas()
+    for _ in range(3):
+        cluster.client("c2").invoke("n2", Copy(value=1), timeout=0.3)
+        put(cluster, seconds=0.6)
+    assert (clients_served(**options)(cluster.trace) is not None) == is_late
 
 
 # --- the stable period
@@ -411,6 +464,14 @@ def test_the_network_is_not_stable_while_a_held_message_is_in_flight(action, rec
     assert Past.of(cluster.trace).period.since is None
     cluster.run(1.0)
     assert Past.of(cluster.trace).period.since == pytest.approx(1.32, abs=LATENCY)
+
+
+@pytest.mark.parametrize(("latencies", "is_stable"), [(1.9, True), (2.1, False)])
+def test_a_delay_counts_as_holding_a_message_from_two_normal_latencies_on(latencies, is_stable):
+    cluster = replicas()
+    put(cluster, seconds=1.99 * LATENCY)  # The message is about to arrive.
+    cluster.delay("n1", "n2", seconds=latencies * MAX_NORMAL_LATENCY)
+    assert (Past.of(cluster.trace).period.since is not None) == is_stable
 
 
 def test_a_dropped_message_begins_a_new_period():
