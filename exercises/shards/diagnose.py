@@ -107,6 +107,7 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
         or _served_after_transfer(transfers, write)
         or _served_after_transfer(transfers, read)
         or _wrong_copy(transfers, write, read)
+        or _no_transfer(past, transfers.shard, write, read)
         or Cause(anomaly.kind, evidence=[transfers.cite_arrival(copy) for copy in last_arrival])
     )
     replies = [_cite_reply(anomaly.call, read), _cite_reply(anomaly.write, write)]
@@ -161,6 +162,21 @@ def _wrong_copy(transfers: Transfers, write: Envelope, read: Envelope) -> Cause 
         )
         return Cause("served-before-transfer", hint)
     return None
+
+
+def _no_transfer(past: Past, shard: int, write: Envelope, read: Envelope) -> Cause | None:
+    """Detect that a shard changed servers although the servers have never talked to each other."""
+    have_talked = any(
+        is_server(message.sender) and is_server(message.receiver) and message.time < read.time
+        for message in past.sent()
+    )
+    if have_talked or read.sender == write.sender:
+        return None
+    hint = (
+        f"{write.sender} executed the write, and {read.sender} gave this reply, but no server has "
+        f"sent another a message. How does the data of shard {shard} reach its new owner?"
+    )
+    return Cause("no-transfer", hint)
 
 
 def why_unanswered(past: Past, call: Call) -> Cause:

@@ -1,8 +1,10 @@
 # loses.shares = "Progress"
 # loses.one = "Progress"
 # loses.moves = "Progress"
+# loses.stalled = "Progress"
 # loses.large = "Progress"
 # loses.lost = "Progress"
+# loses.returns = "Progress"
 # loses.crashes = "Progress"
 # loses.controller = "Progress"
 

@@ -1,7 +1,9 @@
 # loses.shares = ["Configurations", "wrong-move"]
 # loses.moves = ["Configurations", "wrong-number"]
+# loses.stalled = ["Configurations", "too-many-moves"]
 # loses.large = ["Configurations", "wrong-number"]
 # loses.lost = ["Configurations", "wrong-move"]
+# loses.returns = ["Configurations", "wrong-move"]
 # loses.crashes = ["Configurations", "wrong-move"]
 # loses.controller = ["Configurations", "wrong-number"]
 

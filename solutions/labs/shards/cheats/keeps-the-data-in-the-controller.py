@@ -1,8 +1,10 @@
 # loses.shares = ["Configurations", "wrong-servers"]
 # loses.one = ["Configurations", "wrong-servers"]
 # loses.moves = ["Configurations", "wrong-servers"]
+# loses.stalled = ["Configurations", "wrong-servers"]
 # loses.large = ["Configurations", "wrong-servers"]
 # loses.lost = ["Configurations", "wrong-number"]
+# loses.returns = ["Configurations", "wrong-servers"]
 # loses.crashes = ["Configurations", "wrong-servers"]
 # loses.controller = ["Configurations", "wrong-servers"]
 
