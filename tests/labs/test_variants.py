@@ -124,5 +124,6 @@ def test_the_clerks_that_an_adversary_adds_are_within_its_model(lab: str) -> Non
 
 
 def test_the_capstone_does_not_keep_restarting_servers_that_cannot_boot() -> None:
-    run = lab_suite("sharded-store").run(lab_suite("sharded-store").stub, "together", 0)
+    program = "class Server(Replica):\n    def start(self):\n        raise NotImplementedError"
+    run = lab_suite("sharded-store").run(program, "together", 0)
     assert len(list(run.trace.select("start"))) < 200

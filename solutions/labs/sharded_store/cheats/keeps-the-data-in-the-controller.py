@@ -2,6 +2,12 @@
 # loses.moves = "Read-only configuration"
 # loses.together = "Read-only configuration"
 # loses.everything = "Read-only configuration"
+# loses.once = "Read-only configuration"
+# loses.owners = "Read-only configuration"
+# loses.returns = "Read-only configuration"
+# loses.spread = "Read-only configuration"
+# loses.aborts = "Read-only configuration"
+# loses.locks = "Read-only configuration"
 
 
 class Server(Node):
