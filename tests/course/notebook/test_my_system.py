@@ -76,6 +76,19 @@ def test_the_check_of_the_whole_system_changes_no_score(copy: Course) -> None:
     assert "check(" not in result._repr_mimebundle_()["text/plain"]
 
 
+@pytest.mark.parametrize(
+    ("state", "passes"), [("vars(self.store)", True), ("{'data': self.store.data}", False)]
+)
+def test_snapshots_are_checked_on_the_learners_own_parts(state, passes, copy: Course) -> None:
+    answer(copy, "raft-log")
+    answer(copy, "rpc")
+    store = reference("replicated-store").replace(
+        "snapshot(vars(self.store))", f"snapshot({state})"
+    )
+    answer(copy, "replicated-store", store)
+    assert MySystem("replicated-store", **PARTS).check("snapshots").passed == passes
+
+
 def test_an_attribute_that_is_missing_since_the_last_save_is_named(copy: Course) -> None:
     mine = MySystem("replicated-store", **PARTS)
     answer(copy, "raft-log", reference("raft-log").replace("self.leader", "self.chief"))

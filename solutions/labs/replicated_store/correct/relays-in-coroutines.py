@@ -26,6 +26,14 @@ class Server(Node):
         if reply is not None and self.raft.role == "leader":
             self.replies[request.client, request.number] = reply
 
+    @on(TakeSnapshot)
+    def take_snapshot(self, msg, sender):
+        self.raft.save_snapshot(vars(self.store))
+
+    def restore(self, state):
+        self.store = Store()
+        vars(self.store).update(state)
+
 
 class Clerk(Client):
     """Picks a random server, because every server relays requests."""
