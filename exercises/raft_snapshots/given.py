@@ -1,5 +1,6 @@
 """The given cells of raft-snapshots.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines raft-log's messages, and InstallSnapshot. Click here to read them.
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
