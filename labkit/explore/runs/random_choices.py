@@ -184,6 +184,11 @@ class Interval(SymbolicNumber):
     __rtruediv__ = __floordiv__ = __mod__ = __pow__ = __rpow__ = _refuse  # type: ignore[assignment]
     __abs__ = __pos__ = __rfloordiv__ = __rmod__ = __divmod__ = __rdivmod__ = _refuse  # type: ignore[assignment]
 
+    def _refuse_text(self, *_: Any) -> NoReturn:
+        raise Unsearchable("it turns a continuous random value into text")
+
+    __str__ = __format__ = hex = _refuse_text
+
     def __repr__(self) -> str:
         return f"Interval({self.low:g}, {self.high:g})"
 

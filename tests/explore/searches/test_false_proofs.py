@@ -173,6 +173,8 @@ ACTIONS = {
     "inequality": lambda node: node.random.random() != node.random.random(),
     "wide draw": lambda node: node.random.randrange(1000),
     "distribution": lambda node: node.random.gauss(0, 1),
+    "text": lambda node: str(node.random.random()),
+    "format": lambda node: f"{node.random.random():.6f}",
     "message": lambda node: node.send(node.id, Bid(node.random.random())),
     "disk": lambda node: node.disk.update(bid=node.random.random()),
 }
@@ -210,6 +212,22 @@ def test_whatever_the_search_abstracts_from_is_noticed_in_a_try_block(action):
     report = all_orders(careful(except_exception, ACTIONS[action]), rules=agree, size=2)
     assert_is_violated(report)
     assert "one choice of clock readings and random numbers" in report.bounds
+
+
+def test_a_violation_that_does_not_happen_again_is_no_proof():
+    class Sharing(Node):
+        votes = {}
+
+        def start(self):
+            self.decision = None
+            self.after(0.1, self.decide)
+
+        def decide(self):
+            self.votes[self.id] = 1
+            self.decision = len(self.votes)
+
+    report = all_orders(Sharing, rules=agree, size=2)
+    assert report.outcome == "unknown" and "a class attribute" in report.text()
 
 
 async def wait_for_call(node):
