@@ -108,7 +108,8 @@ def test_values_share_a_tint_only_while_there_are_more_values_than_tints():
 @pytest.mark.parametrize(
     ("values", "outcome"),
     [
-        ([12.5001, 12.4999, 12.5], "is 12.5 at all nodes."),
+        ([12.5001, 12.4999, 12.5], "is about 12.5 at all nodes."),
+        ([20003.25, 19999.75, 20003.25], "is 20003 at n1 and n3. It is 20000 at n2."),
         (["a", "b", "a"], "is a at n1 and n3. It is b at n2."),
         ([3, 0.5, 9, 4, 7], "ranges from 0.5 to 9."),
         ([3, None, 9, 4, 7], "has 5 different values."),
