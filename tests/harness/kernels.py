@@ -16,6 +16,7 @@ from tests.harness.lab import REPOSITORY
 # `make dev` puts each generation into a folder of its own here
 GENERATIONS = Path(sys.prefix) / "kernels"
 TIMEOUT = 120.0  # seconds to wait for what must come, however busy the machine is
+REQUEST_TRANSIT_SECONDS = 0.5  # A busy kernel does not acknowledge a request that it has read.
 
 Message = dict[str, Any]
 
@@ -117,7 +118,9 @@ class Kernel:
         )
 
     def file(self, name: str) -> None:
-        """Put an empty file into the kernel's folder."""
+        """Put an empty file into the kernel's folder, which lets a waiting cell end."""
+        # The kernel must first have read the last request, or that would cross the cell's reply.
+        time.sleep(REQUEST_TRANSIT_SECONDS)
         (self.home / name).touch()
 
     def new_subshell(self) -> str:
