@@ -39,6 +39,7 @@ class Gossip(Node):
     """Tells one peer after the other what it has heard."""
 
     PERIOD = 0.02
+    drawn = {"watch": "heard", "show": []}
 
     def start(self) -> None:
         self.heard = 1 if self.id == "n1" else 0
