@@ -16,6 +16,7 @@ REPOSITORY = Path(__file__).parents[2]
 COURSE = read_course(REPOSITORY)
 LABS = [lab.name for lab in COURSE.labs]
 STAGED_LABS = [lab.name for lab in COURSE.labs if (lab.solved.parent / "stages").is_dir()]
+LABS_WITH_STARTER = [lab.name for lab in COURSE.labs if lab.solved.with_name("opening.py").exists()]
 PROTOCOLS = sorted(file.stem for file in (REPOSITORY / "tests/protocols/scenarios").glob("*.py"))
 
 

@@ -21,7 +21,7 @@ from labkit.course.files.openings import stored_opening
 from labkit.course.publish import handout
 from tests.harness.audit import in_audit
 from tests.harness.courses import labkit, notebook, replace_in
-from tests.harness.suites import COURSE, LABS, STAGED_LABS, lab_suite
+from tests.harness.suites import COURSE, LABS, LABS_WITH_STARTER, STAGED_LABS, lab_suite
 
 MAX_NEW_LINES = 25
 STAGES = [
@@ -54,14 +54,14 @@ def test_each_lab_with_stages_has_their_edits() -> None:
     assert [lab for lab in LABS if lab_suite(lab).exercise.stages] == STAGED_LABS
 
 
-@pytest.mark.parametrize("lab", STAGED_LABS)
+@pytest.mark.parametrize("lab", LABS_WITH_STARTER)
 def test_the_check_stands_directly_under_the_code(lab: str) -> None:
     roles = [cells.role(cell) for cell in cells.read(COURSE.lab(lab).solved).cells]
     cells_from_code_to_check = roles[roles.index("solution") : roles.index("check")]
     assert set(cells_from_code_to_check) == {"solution"}
 
 
-@pytest.mark.parametrize("lab", STAGED_LABS)
+@pytest.mark.parametrize("lab", LABS_WITH_STARTER)
 def test_the_starter_runs_and_earns_nothing(lab: str) -> None:
     result = lab_suite(lab).judge(program_after(lab, 0))
     assert result.score == 0, result_text(result)
@@ -123,7 +123,7 @@ def test_a_stage_can_fail_in_a_lab_that_is_worth_no_points() -> None:
     [
         ("rpc", {"stage": 0}, "from 1 to 6"),
         ("rpc", {"stage": "store"}, "from 1 to 6"),
-        ("bully", {"stage": 1}, "has no stages"),
+        ("overload", {"stage": 1}, "has no stages"),
     ],
 )
 def test_an_unknown_stage_is_refused(lab: str, options: dict, problem: str) -> None:
@@ -137,7 +137,7 @@ def test_a_stage_takes_the_next_parts(parts: tuple[str, ...]) -> None:
         replace(lab_suite("rpc").exercise, stages={"first": parts})
 
 
-@pytest.mark.parametrize("lab", STAGED_LABS)
+@pytest.mark.parametrize("lab", LABS_WITH_STARTER)
 def test_the_picture_survives_running_its_cell_and_names_no_private_message(lab: str) -> None:
     opening = stored_opening(COURSE.lab(lab).notebook.read_bytes())
     assert opening.html in finished_system(lab).html
