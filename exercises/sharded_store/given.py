@@ -47,6 +47,8 @@ NOBODY = Config(number=0, servers=[], owners=[None] * SHARDS)  # before the firs
 class Controller(Node):
     """Decides which group owns which shard. In its messages, a "server" is a whole group."""
 
+    drawn = {"show": []}
+
     def start(self):
         self.configs = self.disk.get("configs", [NOBODY])  # indexed by their numbers
 

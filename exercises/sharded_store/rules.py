@@ -233,7 +233,8 @@ def _find_pair_anomaly(reader: Transaction, writer: Transaction, key: str) -> An
         return Anomaly("lost", text, writer, key)
     for other_key in writer.written:
         if word in reader.seen.get(other_key, ()):
-            text = f"{reader} sees the write by {writer} in {other_key}, but not in {key}"
+            write = "its own write" if reader is writer else f"the write by {writer}"
+            text = f"{reader} sees {write} in {other_key}, but not in {key}"
             return Anomaly("fractured", text, writer, key)
     return None
 
