@@ -5,7 +5,6 @@ A lab's `stages/1.diff`, `stages/2.diff`, ... are one student's edits, each on t
 
 import base64
 import re
-from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,11 +18,15 @@ from labkit.catalog import cells, use_course
 from labkit.course import check, finished_system
 from labkit.course.files.openings import stored_opening
 from labkit.course.publish import handout
-from tests.harness.audit import in_audit
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.courses import labkit, notebook, replace_in
 from tests.harness.suites import COURSE, LABS, LABS_WITH_STARTER, STAGED_LABS, lab_suite
 
+NEW_LINE = re.compile(r"^\+ *[^+#\s]", re.MULTILINE)
 MAX_NEW_LINES = 25
+# The rule of thumb that docs/write-a-course.md states.
+MINUTES_PER_STAGE = 10
+MINUTES_PER_LINE = 3
 STAGES = [
     (lab, number)
     for lab in STAGED_LABS
@@ -43,11 +46,9 @@ def program_after(lab: str, stage: int) -> str:
     return patched(program_after(lab, stage - 1), edit_of(lab, stage))
 
 
-def judge(lab: str, stage: int, program: str, seeds: Iterable[int] | None = None) -> ExerciseResult:
+def judge(lab: str, stage: int, program: str) -> ExerciseResult:
     suite = lab_suite(lab)
-    return suite.exercise.stage(stage).evaluate(
-        suite.build(program), seeds, shrinking=0, stops_early=True
-    )
+    return suite.exercise.stage(stage).evaluate(suite.build(program), shrinking=0, stops_early=True)
 
 
 def test_each_lab_with_stages_has_their_edits() -> None:
@@ -70,28 +71,37 @@ def test_the_starter_runs_and_earns_nothing(lab: str) -> None:
     assert "No exceptions" not in [part.cause[0] for part in result.parts if part.cause]
 
 
-@pytest.mark.parametrize(("lab", "stage"), STAGES)
-def test_a_stage_fails_before_its_small_edit_and_passes_after_it(lab: str, stage: int) -> None:
-    new_lines = re.findall(r"^\+ *[^+#\s]", edit_of(lab, stage), re.MULTILINE)
-    assert len(new_lines) <= MAX_NEW_LINES
+@pytest.mark.parametrize("lab", STAGED_LABS)
+def test_the_edits_are_small_and_give_the_hours(lab: str) -> None:
+    stages = range(1, len(lab_suite(lab).exercise.stages) + 1)
+    new_lines = [len(NEW_LINE.findall(edit_of(lab, stage))) for stage in stages]
+    assert max(new_lines) <= MAX_NEW_LINES
+    assert program_after(lab, stages[-1])  # Each edit applies to the result of the one before.
+
+    hours = round((MINUTES_PER_STAGE * len(stages) + MINUTES_PER_LINE * sum(new_lines)) / 60)
+    assert COURSE.lab(lab).hours == (hours, 2 * hours)
+
+
+@pytest.mark.parametrize(("lab", "stage"), every_nth(3, STAGES))
+def test_a_stage_fails_before_its_edit_and_passes_after_it(lab: str, stage: int) -> None:
     assert judge(lab, stage, program_after(lab, stage - 1)).failed_parts
     result = judge(lab, stage, program_after(lab, stage))
     assert result.passed, result_text(result)
 
 
-@pytest.mark.parametrize("seeds", [pytest.param([0], id="one-run"), in_audit(None, id="all-runs")])
+@pytest.mark.audit
 @pytest.mark.parametrize(("lab", "stage"), STAGES)
-def test_an_edit_breaks_no_earlier_stage(lab: str, stage: int, seeds: list[int] | None) -> None:
+def test_an_edit_breaks_no_earlier_stage(lab: str, stage: int) -> None:
     for earlier_stage in range(1, stage):
-        result = judge(lab, earlier_stage, program_after(lab, stage), seeds)
+        result = judge(lab, earlier_stage, program_after(lab, stage))
         assert result.passed, result_text(result)
 
 
-@pytest.mark.audit
+@pytest.mark.parametrize("seeds", [pytest.param([0], id="one-run"), in_audit(None, id="all-runs")])
 @pytest.mark.parametrize("lab", STAGED_LABS)
-def test_the_last_edit_gives_full_marks(lab: str) -> None:
+def test_the_last_edit_gives_full_marks(lab: str, seeds: list[int] | None) -> None:
     suite = lab_suite(lab)
-    result = suite.judge(program_after(lab, len(suite.exercise.stages)))
+    result = suite.judge(program_after(lab, len(suite.exercise.stages)), seeds)
     assert result.passed, result_text(result)
 
 

@@ -20,7 +20,7 @@ from tests.harness.audit import sampled
 from tests.harness.lab import Lab
 from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector, read_animations
-from tests.harness.suites import COURSE, STAGED_LABS
+from tests.harness.suites import COURSE, LABS_WITH_STARTER
 from tests.notebooks.executor import (
     REPOSITORY,
     SOLVED,
@@ -37,10 +37,12 @@ WITHOUT_CLUSTER = ("sockets", "real-systems")
 UNITS = read_course(REPOSITORY).units
 SOLVED_UNITS = [unit.solved for unit in UNITS]
 LEARNERS = {unit.name: unit.notebook for unit in UNITS} | {"playground": PLAYGROUND}
-LABS_WITH_STARTERS = [lab for lab in STAGED_LABS if lab != "raft-log"]
+SELF_CONTAINED_LABS = [lab for lab in LABS_WITH_STARTER if not COURSE.lab(lab).builds_on]
 # `submit` repeats all runs of the `check` above it. These labs make them even outside the audit:
 # one's answer is a program, and the other's is data.
 ALWAYS_SUBMITTED = ("bully", "history-golf")
+# These cells check a lab once more, on the learner's own parts, as test_my_system.py does.
+OWN_SYSTEM_CELLS = ("own-system", "for-real")
 # Outside the audit, only these notebooks' animations are inspected and taken over.
 ALWAYS_INSPECTED = SOLVED[::5]
 # By default nginx refuses to save a larger file.
@@ -85,7 +87,7 @@ def executed(
         is_inspected = pytestconfig.getoption("audit") or path in ALWAYS_INSPECTED
         folder = tmp_path_factory.mktemp("animations") if is_inspected else None
         submits = pytestconfig.getoption("audit") or path.stem in ALWAYS_SUBMITTED
-        omitted_cells = () if submits else ("submit",)
+        omitted_cells = () if submits else ("submit", *OWN_SYSTEM_CELLS)
         with no_running_loop():
             notebook = execute(path, animations=folder, with_previews=True, without=omitted_cells)
         committed = read(path, without=omitted_cells)
@@ -161,7 +163,7 @@ def test_run_all_in_a_learners_copy_gives_no_error(unit: str) -> None:
 
 @pytest.mark.usefixtures("subprocesses")
 @pytest.mark.notebook
-@pytest.mark.parametrize("name", sampled(LABS_WITH_STARTERS, always=["rpc", "load-balancer"]))
+@pytest.mark.parametrize("name", sampled(SELF_CONTAINED_LABS, always=["rpc", "load-balancer"]))
 def test_run_all_on_a_starter_gives_no_error_and_can_be_saved(name: str) -> None:
     assert_small_enough(execute(COURSE.lab(name).notebook))
 
