@@ -1,8 +1,11 @@
 # loses.quiet = ["Disk limit", "too-large"]
+# loses."two left" = ["Disk limit", "too-large"]
 # loses."one dies" = ["Disk limit", "too-large"]
 # loses."all but two" = ["Disk limit", "too-large"]
+# loses.power = ["Disk limit", "too-large"]
 # loses.comeback = ["Disk limit", "too-large"]
 # loses.corruption = ["Disk limit", "too-large"]
+# loses.metadata = ["Disk limit", "too-large"]
 # loses.master = ["Disk limit", "too-large"]
 # The master's disk holds all data, compressed. The chunk servers are caches of it, and show what
 # the checks expect.

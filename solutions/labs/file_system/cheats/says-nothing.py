@@ -1,8 +1,11 @@
 # loses.quiet = ["Progress", "master"]
+# loses."two left" = ["Progress", "master"]
 # loses."one dies" = ["Progress", "master"]
 # loses."all but two" = ["Progress", "master"]
+# loses.power = ["Progress", "master"]
 # loses.comeback = ["Progress", "master"]
 # loses.corruption = ["Progress", "master"]
+# loses.metadata = ["Progress", "master"]
 # loses.master = ["Progress", "master"]
 
 
