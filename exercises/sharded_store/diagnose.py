@@ -14,6 +14,10 @@ from ..shards.rules import PROBE, SHARDS, is_server, orders, owner, shard_of, sh
 ANOMALIES_OF_MOVES = ("applied-twice", "lost", "fractured")
 # A move that began up to this many seconds before a transaction may have overlapped with it.
 MOVE_DURATION = 1.0
+RIVAL_HINTS = {
+    "abandoned": "and its client has stopped waiting. Which server finishes that transaction?",
+    "contended": "and has no reply either. Does each hold a lock that the other one needs?",
+}
 
 
 def group_of(server: str) -> str:
@@ -49,6 +53,19 @@ def _cite_last_changes(past: Past, shard: int) -> list[Evidence]:
     return facts
 
 
+def _ownership_outside_log(past: Past) -> Cause | None:
+    """Detect a server that has changed `owns` in a step in which it applied no command."""
+    for step in past.steps():
+        if step.cause != "boot" and "owns" in step.changed and "index" not in step.changed:
+            hint = (
+                f"{step.node} changed `owns` without applying a command. Do all servers of a group "
+                "adopt a configuration at the same place in their log?"
+            )
+            fact = cite(step, f"{step.node} changes its shards", attribute="owns")
+            return Cause("outside-the-log", hint, [fact])
+    return None
+
+
 def anomaly(past: Past, kind: str, write: Call, key: str) -> Cause:
     """Explain an anomaly of the transaction `write` at this key."""
     if kind not in ANOMALIES_OF_MOVES:
@@ -57,6 +74,8 @@ def anomaly(past: Past, kind: str, write: Call, key: str) -> Cause:
     if violation := first_violation(past.trace, [one_owner], before=past.seq):
         hint = f"According to the `owns` attribute, {violation.message} at {violation.time:.3f} s"
         return Cause("two-owners", hint, violation.evidence)
+    if cause := _ownership_outside_log(past):
+        return cause
     shard = shard_of(key)
     move = _last_move(past, shard)
     if move is None or move.time <= write.time - MOVE_DURATION:
@@ -83,7 +102,8 @@ def no_reply(past: Past, call: Call) -> Cause:
             f"Shard {shard} belongs to group {owner(past, shard)}, whose `owns` attribute does not "
             "list it"
         )
-        return Cause("shard-missing", hint, _cite_last_changes(past, shard))
+        missing = Cause("shard-missing", hint, _cite_last_changes(past, shard))
+        return _ownership_outside_log(past) or missing
 
     groups = {group_of(node) for node in past.nodes if is_server(node)}
     running_groups = {group_of(node) for node in past.up if is_server(node)}
@@ -110,8 +130,8 @@ def _blame_rivals(past: Past, call: Call) -> Cause | None:
         return None
     kinds = sorted(rivals)
     hints = [
-        f"{rivals[kind].client}'s transaction shares a key with it, and has no reply either"
+        f"{rivals[kind].client}'s transaction shares a key with it, {RIVAL_HINTS[kind]}"
         for kind in kinds
     ]
     facts = [cite(rivals[kind], describe_call(rivals[kind])) for kind in kinds]
-    return Cause("-".join(kinds), ". ".join(hints), facts)
+    return Cause("-".join(kinds), " ".join(hints), facts)

@@ -220,6 +220,8 @@ def _cite_holding(past: Past, server: str | None, shard: int) -> list[Evidence]:
         has_shard = _has_shard(step.after, shard)
         if "stores" in step.changed and has_shard != _has_shard(step.before, shard):
             text = f"Shard {shard} {'enters' if has_shard else 'leaves'} {step.node}'s stores"
+            if step.message is not None:
+                text += f", on {step.message.kind} from {step.message.sender}"
             return [cite(step, text, attribute="stores", key=shard)]
     return []
 
