@@ -1,5 +1,6 @@
 """The given cells of failure-detector.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines some messages that you may use. Click here to read them.
 from labkit import Cluster, Message, Node, on
 
 News = dict[str, tuple[int, bool]]  # member -> (its incarnation number, whether it is suspected)
