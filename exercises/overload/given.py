@@ -1,5 +1,6 @@
 """The given cells of overload.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages, the users and the database. Click here to read them.
 import asyncio
 
 from labkit import Cluster, Message, Node, on

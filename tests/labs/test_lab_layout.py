@@ -45,7 +45,9 @@ def test_a_unit_depends_on_no_lab(unit: Unit) -> None:
     assert not re.search(r"\bexercises\.|\bcontinue_from\(", "\n".join(code))
 
 
-@pytest.mark.parametrize("name", ["rpc", "failure-detector", "primary-backup", "vector-clocks"])
+@pytest.mark.parametrize(
+    "name", ["rpc", "failure-detector", "primary-backup", "vector-clocks", "overload"]
+)
 def test_a_hint_quotes_only_what_the_checks_can_say(name: str) -> None:
     lab = COURSE.lab(name)
     messages = "\n".join(file.read_text("utf-8") for file in public_files(lab))
