@@ -1,5 +1,6 @@
 """The given cells of fenced-lock.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages, LEASE and DRIFT. Click here to read them.
 from labkit import Cluster, Message, Node, on
 
 SERVER = "n1"
