@@ -1,5 +1,6 @@
 """The given cells of byzantine.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages. Click here to read them.
 from labkit import Cluster, Message, Node, Signed, on
 
 TIMEOUT = 0.1  # seconds; enough for every step once the network is timely
@@ -34,6 +35,7 @@ def valid(value: str) -> bool:
     """Whether a value is a well-formed block. Every client's value is."""
     return value.startswith("B")
 
+# Run this cell: it defines Hasty, the node that you attack. Click here to read it.
 class Hasty(Node):
     drawn = {"watch": "decision"}
 
@@ -70,7 +72,7 @@ class Hasty(Node):
             if len(voters) > self._size / 2 and self.decision is None:
                 self.decision = msg.value
 
-# Run this cell: the checks need it, but you do not.
+# Run this cell: it defines the Puppet, through which the checks lie. You need not read it.
 class Script(Message):
     # each has a delay, the receivers, a class name, a false signer or "", and the fields
     lies: list[list]
