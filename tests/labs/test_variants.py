@@ -14,7 +14,7 @@ from labkit.authoring.parts import Adversary, Part
 from labkit.authoring.result_view import result_text
 from labkit.authoring.soak import outcomes
 from tests.harness.audit import every_nth, in_audit
-from tests.harness.suites import LABS, STAGED_LABS, lab_suite
+from tests.harness.suites import LABS, LABS_WITH_STARTER, lab_suite
 from tests.view.claims import false_claims, tell
 
 
@@ -98,7 +98,7 @@ def test_the_scenarios_of_a_lab_stay_within_its_model(lab: str) -> None:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("name", [lab for lab in LABS if lab not in STAGED_LABS])
+@pytest.mark.parametrize("name", [lab for lab in LABS if lab not in LABS_WITH_STARTER])
 def test_the_untouched_stub_gets_nothing_and_is_told_why(name: str) -> None:
     result = lab_suite(name).judge(lab_suite(name).stub, range(1))
     assert result.score == 0, result_text(result)
