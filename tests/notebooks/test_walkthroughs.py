@@ -20,7 +20,7 @@ from tests.harness.audit import sampled
 from tests.harness.lab import Lab
 from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector, read_animations
-from tests.harness.suites import COURSE, STAGED_LABS
+from tests.harness.suites import COURSE, LABS_WITH_STARTER
 from tests.notebooks.executor import (
     REPOSITORY,
     SOLVED,
@@ -37,7 +37,7 @@ WITHOUT_CLUSTER = ("sockets", "real-systems")
 UNITS = read_course(REPOSITORY).units
 SOLVED_UNITS = [unit.solved for unit in UNITS]
 LEARNERS = {unit.name: unit.notebook for unit in UNITS} | {"playground": PLAYGROUND}
-LABS_WITH_STARTERS = [lab for lab in STAGED_LABS if lab != "raft-log"]
+LABS_WITH_STARTERS = [lab for lab in LABS_WITH_STARTER if lab != "raft-log"]
 # `submit` repeats all runs of the `check` above it. These labs make them even outside the audit:
 # one's answer is a program, and the other's is data.
 ALWAYS_SUBMITTED = ("bully", "history-golf")
