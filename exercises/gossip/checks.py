@@ -292,11 +292,18 @@ def separate_removes(s: Scenario, element: int) -> None:
 
 
 def restarts(s: Scenario) -> None:
-    """An isolated replica restarts after each update, and adds an element that it has removed.
+    """A replica restarts right after an add, which is the simplest way to lose one.
 
-    Later, all replicas restart, and none can ask another.
+    Then an isolated replica restarts after each update, and adds an element that it has removed.
+    Finally, all replicas restart, and none can ask another.
     """
-    node, other, _ = s.others()
+    node, other, third = s.others()
+    add(s, third, 100)
+    s.crash(third)
+    s.wait(0.1)
+    s.restart(third)
+    read(s, third)
+
     own_element, added_again, learned_element, removed_element = distinct_elements(s, 4)
     add(s, node, added_again)
     add(s, other, learned_element)
@@ -526,13 +533,18 @@ exercise = Exercise(
         Part(
             "heal",
             "Both sides of a partition accept adds, and converge after it heals",
-            1,
+            0.5,
             heals,
             RULES,
             size=3,
         ),
         Part(
-            "relay", "An element spreads although its origin has crashed", 1, relays, RULES, runs=5
+            "relay",
+            "An element spreads although its origin has crashed",
+            0.5,
+            relays,
+            RULES,
+            runs=5,
         ),
         Part(
             "remove",
@@ -542,14 +554,14 @@ exercise = Exercise(
             RULES,
             size=3,
         ),
-        Part("conflict", "An add wins over a concurrent remove", 1, conflicts, RULES, size=3),
+        Part("conflict", "An add wins over a concurrent remove", 1.5, conflicts, RULES, size=3),
         Part("restart", "A replica forgets nothing in a restart", 1, restarts, RULES, size=3),
         _cost_part("fast", "Broadcast with low latency", FAST),
         _cost_part("frugal", "Broadcast with few messages", FRUGAL),
         Part(
             "lean",
             "A repair takes few bytes, although the history is long",
-            1,
+            1.5,
             long_history,
             (*RULES, lean_traffic),
             size=LEAN_CLUSTER_SIZE,
@@ -558,4 +570,11 @@ exercise = Exercise(
         ),
         Adversary(2.5, MODEL, adversary, RULES, runs=469),
     ),
+    stages={
+        "replicas that never talk": ("spread", "heal", "relay"),
+        "an element that comes back": ("remove", "conflict"),
+        "a replica that forgets": ("restart",),
+        "news that travels slowly": ("fast", "frugal"),
+        "gossip that repeats everything": ("lean",),
+    },
 )

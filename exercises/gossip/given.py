@@ -1,5 +1,6 @@
 """The given cells of gossip.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the clients' messages. Click here to read them.
 from labkit import Cluster, Message, Node, on
 
 

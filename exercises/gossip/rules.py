@@ -223,7 +223,10 @@ def _check_up_to_date(past: Past, read: Call, certain: Certain) -> Violation | N
     knowledge = _knowledge(past)
     text = f"after {SETTLE:g} quiet seconds, {read.node} "
     if update := knowledge.missing(read, certain):
-        text += f"lacks {update.element}, although no remove has observed {update}"
+        if knowledge.removes[update.element]:
+            text += f"lacks {update.element}, although no remove has observed {update}"
+        else:
+            text += f"still lacks the element of {update}"
         opposites = knowledge.visible_to(read, knowledge.removes[update.element])
         # After a remove, the add may as well have been cancelled as not have arrived.
         cause = (
