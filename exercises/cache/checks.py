@@ -167,7 +167,8 @@ def copies(s: Scenario) -> None:
     for key in "xy":
         finish(s, write(s, s.random.choice(CACHES), key))
     s.wait(REPLY_WAIT)
-    finish(s, *read_everywhere(s, "xyz"))
+    for key in "xyz":
+        finish(s, *read_everywhere(s, key))
     steady_reads(s, s.draw(key=("x", "z")))
 
 
@@ -182,8 +183,9 @@ def fresh(s: Scenario) -> None:
     steady_reads(s)
 
 
-def run_races(s: Scenario, chosen_races: Sequence[Race]) -> None:
-    set_clocks(s)
+def run_races(s: Scenario, chosen_races: Sequence[Race], *, has_exact_clocks: bool = False) -> None:
+    if not has_exact_clocks:
+        set_clocks(s)
     s.cluster.link(latency=workload.FAST_LINK)
     s.wait(0.05, 0.3)  # so that the program's periodic timers are at any phase
     for race in chosen_races:
@@ -212,20 +214,19 @@ def power_cut(s: Scenario) -> None:
     finish(s, *read_everywhere(s, "xy"))
 
 
-LEASE_RACES = (
+EXPIRY_RACES = (
     workload.unreachable_holder,
     workload.unreachable_holder,  # twice, because it has the most variants
     workload.last_moment_write,
-    workload.crashed_holder,
-    workload.requests_during_a_write,
 )
-MESSAGE_RACES = (
-    workload.overtaken_reply,
-    workload.expired_reply,
-    workload.piled_up_retries,
+WAITING_RACES = (
+    workload.requests_during_a_write,
     workload.miss_during_a_write,
     workload.overlapping_writes,
-    workload.overtaken_write,
+)
+OVERTAKING_RACES = (workload.overtaken_reply, workload.expired_reply, workload.overtaken_write)
+DUPLICATE_RACES = (
+    workload.piled_up_retries,
     workload.old_messages,
     workload.repeated_write,
     workload.restored_value,
@@ -243,23 +244,50 @@ RESTART_RACES = (
     workload.unsaved_write,
     power_cut,
 )
+ALL_RACES = (
+    workload.crashed_holder,
+    *EXPIRY_RACES,
+    *WAITING_RACES,
+    *OVERTAKING_RACES,
+    *DUPLICATE_RACES,
+    *RESTART_RACES,
+)
 
 
 def leases(s: Scenario) -> None:
-    """Caches with copies are cut off or crash, and clocks drift."""
+    """Caches with copies are cut off or crash. All clocks are exact."""
     if s.draw(is_long=ONE_IN_EIGHT):
-        run_races(s, [long_outage])
+        races = [long_outage]
     else:
-        run_races(s, s.random.sample(LEASE_RACES, 3))
+        races = [workload.unreachable_holder, workload.crashed_holder]
+    run_races(s, races, has_exact_clocks=True)
     calm_ending(s)
 
 
-def late_messages(s: Scenario) -> None:
-    """Messages overtake each other, and duplicates arrive late."""
+def drift(s: Scenario) -> None:
+    """Writes race with the end of a lease, on clocks that have offsets and drift."""
+    run_races(s, s.random.sample(EXPIRY_RACES, 3))
+    calm_ending(s)
+
+
+def waiting(s: Scenario) -> None:
+    """Other requests arrive while a write waits for a cache."""
+    run_races(s, s.random.sample(WAITING_RACES, 3))
+    calm_ending(s)
+
+
+def overtaking(s: Scenario) -> None:
+    """Messages between a cache and the store overtake each other."""
+    run_races(s, s.random.sample(OVERTAKING_RACES, 3))
+    calm_ending(s)
+
+
+def duplicates(s: Scenario) -> None:
+    """Retries and duplicates arrive late."""
     if s.draw(is_long=ONE_IN_EIGHT):
         run_races(s, [partial(workload.repeated_write, writes=LONG_BACKLOG, age=max(LONG_OUTAGE))])
     else:
-        run_races(s, s.random.sample(MESSAGE_RACES, 5))
+        run_races(s, s.random.sample(DUPLICATE_RACES, 5))
     calm_ending(s)
 
 
@@ -353,7 +381,7 @@ def adversary(s: Scenario) -> None:
     if is_wide(s) or s.draw(has_random_faults=(True, False, False)):
         random_faults(s)
     else:
-        run_races(s, s.random.choices(LEASE_RACES + MESSAGE_RACES + RESTART_RACES, k=3))
+        run_races(s, s.random.choices(ALL_RACES, k=3))
     if is_old(s) or s.draw(ends_calmly=(True, False, False, False)):
         calm_ending(s)
     else:
@@ -395,10 +423,13 @@ exercise = Exercise(
         part(
             "fresh", "A write is fast, and leaves no stale copy", 1, fresh, pays_for=(fast_writes,)
         ),
-        part("leases", "An unreachable cache is not stale and blocks nobody", 1.5, leases, runs=24),
-        part("races", "Late and duplicated messages do no harm", 1.5, late_messages, runs=24),
-        part("restarts", "Writes and leases survive restarts", 1.5, restarts, runs=24),
+        part("leases", "An unreachable cache is not stale and blocks nobody", 1, leases, runs=8),
+        part("drift", "Leases are safe although clocks drift", 0.5, drift, runs=12),
+        part("waiting", "Requests during a write leave no stale copy", 0.5, waiting, runs=10),
         part("busy", "Readers do not starve a writer", 0.5, busy, runs=3),
+        part("overtaking", "Messages that are overtaken do no harm", 0.5, overtaking, runs=12),
+        part("duplicates", "Retries and duplicates do no harm", 1, duplicates, runs=14),
+        part("restarts", "Writes and leases survive restarts", 1, restarts, runs=24),
         part("hits", "Most reads are hits", 0.5, everyday, measure=MISS_RATE, runs=2),
         part(
             "load",
@@ -410,4 +441,15 @@ exercise = Exercise(
         ),
         Adversary(2.5, MODEL, adversary, RULES, runs=238, strict_runs=14),
     ),
+    stages={
+        "a cache that keeps nothing": ("copies",),
+        "a copy that goes stale": ("fresh",),
+        "a cache that does not answer": ("leases",),
+        "clocks that disagree": ("drift",),
+        "a read during a write": ("waiting", "busy"),
+        "a reply that is overtaken": ("overtaking",),
+        "a write that arrives twice": ("duplicates",),
+        "a store that crashes": ("restarts",),
+        "a herd of readers": ("hits", "load"),
+    },
 )

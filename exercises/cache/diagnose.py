@@ -347,6 +347,12 @@ def _why_value_returned(past: Past, stale: StaleRead, source: Envelope) -> Cause
                 "value. How does it recognize a write that it has applied, even after a restart?"
             )
             return Cause("applied-twice", hint, [*_cite_arrival(past, requests[-1]), *evidence])
+    if is_repeated and not disk_writes:  # without a disk, only the arrivals can be observed
+        hint = (
+            f"The store received {value!r} again after the newer write had begun. How does it "
+            "recognize a write that it has already applied?"
+        )
+        return Cause("stale-at-store", hint, [*_cite_arrival(past, requests[-1]), *evidence])
     return Cause("stale-at-store", "", evidence)
 
 

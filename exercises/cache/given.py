@@ -1,5 +1,6 @@
 """The given cells of cache.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the clients' messages. Click here to read them.
 import asyncio
 
 from labkit import Cluster, Message, Node, on

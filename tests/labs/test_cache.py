@@ -9,7 +9,7 @@ from labkit.authoring.result_view import result_text
 from tests.harness.suites import lab_suite
 
 CACHE = lab_suite("cache")
-LONG_SEED = 7  # gives "leases" its long outage, and "races" its long backlog
+LONG_SEED = 7  # gives "leases" its long outage, and "duplicates" its long backlog
 
 
 def with_lease(program: str, seconds: float) -> str:
@@ -25,7 +25,7 @@ def passed_parts(program: str) -> set[str]:
 
 
 def violation_in(scenario, program: str):
-    part = replace(CACHE.part("races"), scenario=scenario, latency=0.001)
+    part = replace(CACHE.part("duplicates"), scenario=scenario, latency=0.001)
     return part.run(CACHE.build(program), 0).violation
 
 
@@ -99,7 +99,7 @@ def test_short_and_long_leases_get_full_marks(seconds):
 @pytest.mark.parametrize("seconds", [0.3, 2.0])
 def test_too_small_a_margin_for_drift_is_found_with_leases_of_any_length(seconds):
     program = with_lease(CACHE.wrong("allows-for-one-drifting-clock"), seconds)
-    (part,) = CACHE.judge(program, parts=["leases"]).parts
+    (part,) = CACHE.judge(program, parts=["drift"]).parts
     assert part.cause == ("Linearizability", "copy-still-in-use")
 
 
@@ -108,7 +108,10 @@ def test_too_small_a_margin_for_drift_is_found_with_leases_of_any_length(seconds
     ("mutant", "earlier_parts"),
     [
         ("invalidation-alone", {"copies", "fresh"}),
-        ("forgets-its-leases-in-a-crash", {"copies", "fresh", "leases", "races"}),
+        (
+            "forgets-its-leases-in-a-crash",
+            {"copies", "fresh", "leases", "drift", "waiting", "overtaking", "duplicates"},
+        ),
     ],
 )
 def test_the_parts_can_be_passed_one_at_a_time(mutant, earlier_parts):
@@ -119,7 +122,7 @@ def test_the_parts_can_be_passed_one_at_a_time(mutant, earlier_parts):
 @pytest.mark.usefixtures("slow")
 def test_a_write_that_was_replaced_within_one_step_is_not_called_unsaved():
     program = with_lease(CACHE.solution, 0.5).replace("msg.leased and ", "")
-    runs = CACHE.part("leases").all_runs(CACHE.build(program), range(24))
+    runs = CACHE.part("waiting").all_runs(CACHE.build(program), range(10))
     diagnoses = {run.violation.diagnosis for run in runs if run.violation}
     assert diagnoses and "confirmed-but-not-saved" not in diagnoses
 
