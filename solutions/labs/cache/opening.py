@@ -40,8 +40,10 @@ def replay(names):
         says={
             "Copy": caption_copy,
             "Write": "Ann raises the price, but the store cannot reach cache2 to recall its copy.",
-            "data": "The copy's lease has expired, so the store may change the price.",
+            "Stored": "The store has waited for the end of the lease, and then changed the price.",
             "drop": lambda step: None,
+            "partition": lambda step: None,
+            "heal": lambda step: None,
         },
     )
 
@@ -73,4 +75,4 @@ def tag(flight):
 def caption_copy(step):
     if step.time < LEASE:
         return "cache2 gets the price with a lease, and can now answer Bob by itself."
-    return "The network is repaired, and Bob gets the new price."
+    return "cache2 has to ask the store again, so Bob gets the new price."
