@@ -1,5 +1,6 @@
 """The given cells of snapshot.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages and the base class Branch. Click here to read them.
 from labkit import Cluster, Message, Node, on
 
 
@@ -32,11 +33,14 @@ class Report(Message):  # a branch sends its recorded state to the initiator
 class Branch(Node):
     """A branch of a bank: it sends money for clients, and starts snapshots for auditors."""
 
+    drawn = {"show": ["balance_in"]}
+
     def start(self):
         self.money = 100
         # completed snapshots that this branch initiated: name -> branch -> its Report
         self.snapshots = {}
         self.local_states = {}  # for the checks: snapshot -> the local state when it was recorded
+        self.balance_in = {}  # for the pictures: snapshot -> the balance when it was recorded
         self._sent = {}
         self._credited = {}
 
@@ -72,5 +76,6 @@ class Branch(Node):
             "sent": dict(self._sent),
             "taken": dict(self._credited),
         }
+        self.balance_in[snapshot] = self.money
         self.note(f"recorded {snapshot} with {self.money}")
         return self.money
