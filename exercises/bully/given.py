@@ -1,5 +1,6 @@
 """The given cells of bully.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages and the base class Elector. Click here to read them.
 from labkit import Cluster, Message, Node, on
 
 T = 0.060  # seconds within which a running node replies

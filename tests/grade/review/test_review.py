@@ -100,7 +100,7 @@ def test_each_copier_is_in_a_pair_but_not_with_every_other(tmp_path: Path) -> No
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("lab", "pair_count"), [("rpc", 1), ("bully", 2)])
+@pytest.mark.parametrize(("lab", "pair_count"), [("rpc", 1), ("overload", 2)])
 def test_stages_excuse_a_common_core_but_not_a_copy(lab: str, pair_count: int) -> None:
     core, one_rest, other_rest = (
         similarity.tokens([lab_suite(name).solution]) for name in ("shards", "gossip", "cache")
