@@ -411,7 +411,7 @@ def progress(within: float, settled: float, explain: Explain) -> Rule:
         cause = explain(past, call)
         text = (
             f"{call.client}'s {call.kind} at {first_attempt.time:.3f} s has no reply after "
-            f"{within:g} s without a fault"
+            f"{within:g} s without a new fault"
         )
         return cause.violation(text, [call.client, call.node], cite_stall(past, call))
 

@@ -137,7 +137,7 @@ def requests_answered(
             return None
         text = (
             f"{call.client}'s {call.kind} to {call.node} at {call.time:.3f} s has no reply "
-            f"after {within:g} s without a fault"
+            f"after {within:g} s without a new fault"
         )
         return no_reply_violation(past, call, text)
 
