@@ -6,7 +6,7 @@ Prints each table once measured.
 import argparse
 from functools import partial
 
-from bench import bugs, check, checkers, exchange, explanations, grading, network, stages
+from bench import bugs, check, checkers, exchange, explanations, grading, network, stages, start
 
 TABLES = {
     "messages": partial(exchange.measure, exchange.EVERY_WAY, 5),
@@ -15,6 +15,7 @@ TABLES = {
     "network": network.measure,
     "check": check.measure,
     "stages": stages.measure,
+    "start": start.measure,
     "grading": grading.measure,
     "bugs": partial(bugs.measure, bugs.QUICK),
     "hard-bugs": partial(bugs.measure, bugs.HARD),

@@ -35,6 +35,7 @@ class Manifest(msgspec.Struct, frozen=True, kw_only=True):
         labs: The version of each of its labs, by name.
         notebooks: The path of each notebook, by "unit:NAME" or "lab:NAME", in course order.
         files: The digest of every file except the manifest, by path.
+        sources: In a self-study copy, the digest of all that it was built from.
     """
 
     title: str = ""
@@ -44,6 +45,7 @@ class Manifest(msgspec.Struct, frozen=True, kw_only=True):
     labs: dict[str, str] = {}
     notebooks: dict[str, str] = {}
     files: dict[str, str] = {}
+    sources: str = ""
 
     def has_same_content(self, other: Manifest) -> bool:
         """Return whether two handouts differ at most in the time of their release."""

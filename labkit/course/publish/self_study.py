@@ -5,14 +5,16 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
-from labkit.catalog import CourseError, stock_folder, use_course
-from labkit.catalog.course import FILE
-from labkit.catalog.stock import PACKAGED
+from labkit.catalog import CourseError, read_course, stock_folder, use_course
+from labkit.catalog.course import FILE, source_files
+from labkit.catalog.stock import PACKAGED, library_files
 from labkit.course.files.generated import Files
-from labkit.course.files.manifest import read_manifest
+from labkit.course.files.manifest import MANIFEST, Manifest, digest, original_files, read_manifest
 from labkit.course.publish import handout
 from labkit.course.publish.folders import enclosing_course, is_source
+from labkit.course.publish.release import FOLDERS
 from labkit.course.updates.state import SELF_STUDY
+from labkit.course.updates.validation import check_paths, validate
 
 
 def default_source(folder: Path) -> str:
@@ -38,7 +40,10 @@ def is_packaged(source: str) -> bool:
 
 
 def build(source: str, folder: Path) -> Files:
-    """Build the handout for the self-study copy in `folder`.
+    """Return the handout for the self-study copy in `folder`.
+
+    Building it loads every lab, which takes many seconds. So as long as the sources are the same,
+    and the copy still has all that it was given, the handout is read from the copy.
 
     Raises:
         CourseError: The course is missing or unusable.
@@ -52,10 +57,41 @@ def build(source: str, folder: Path) -> Files:
     previous = None
     with suppress(CourseError):  # The update replaces a damaged manifest.
         previous = read_manifest(folder)
+    sources = _digest_of_sources(course)
+    if previous is not None and previous.sources == sources:
+        with suppress(CourseError, OSError):
+            return _handout_in_copy(folder, previous)
     return handout.build(
         use_course(course),
         self_study=True,
         hide_answers=True,
         worked_answers=is_packaged(source),
         previous=previous,
+        sources=sources,
     )
+
+
+def _digest_of_sources(course: Path) -> str:
+    """Return a digest of the course's files and of the library, which builds the handout."""
+    paths = [course / FILE, *handout.included_files(read_course(course))]
+    paths += [path for name in FOLDERS for path in source_files(course / name)]
+    paths += library_files().values()
+    lines = [f"{path} {digest(path.read_bytes())}" for path in paths]
+    return digest("\n".join(lines).encode(errors="surrogateescape"))
+
+
+def _handout_in_copy(folder: Path, manifest: Manifest) -> Files:
+    """Read the handout that a copy was made from, with the originals in place of its notebooks.
+
+    Raises:
+        CourseError: One of its files has changed.
+        OSError: One is missing.
+    """
+    check_paths(manifest.files)
+    originals = original_files(folder)
+    files = {
+        name: originals.get(folder / name, folder / name).read_bytes()
+        for name in (MANIFEST, *manifest.files)
+    }
+    validate(files)
+    return files
