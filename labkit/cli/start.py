@@ -17,6 +17,7 @@ from labkit.catalog.importer import VARIABLE, using_course
 from labkit.catalog.stock import has_stock_course
 from labkit.cli.options import reporting_errors
 from labkit.course import updates
+from labkit.course.files.generated import Files, edited_notebooks
 from labkit.course.files.manifest import MANIFEST, read_manifest
 from labkit.course.notebook import notices
 from labkit.course.program import ipython_startup
@@ -29,6 +30,9 @@ from labkit.explore.runs.repeatability import HASH_SEED
 
 # Holds overrides.json and custom.css. The recipe for JupyterHub in docs/hosts.md names it too.
 _LAB_SETTINGS = Path(__file__).with_name("jupyterlab")
+# Without them, VS Code scrolls past an output after Shift+Enter, and opens guides as raw Markdown.
+# No handout may bring such a file, because settings can make an editor run commands.
+_VS_CODE_SETTINGS = Path(__file__).with_name("vscode") / "settings.json"
 # Each copy of a course remembers its own open tabs.
 _WORKSPACES = ".labkit/workspaces"
 # JupyterLab has no setting for this. Its file browser would take a fifth of a laptop's screen.
@@ -100,6 +104,7 @@ def start(arguments: tuple[str, ...], source: str | None, force: bool, no_lab: b
             _refresh_start_page(folder, messages)
         read_course(folder)  # raises if the folder is unusable
         folders.remember(folder)
+        _add_vs_code_settings(folder)
 
     if not no_lab:
         click.echo(f"Opening JupyterLab in {folder}. To stop it, press Ctrl-C twice.")
@@ -204,6 +209,8 @@ def _update(folder: Path, source: str, messages: _Messages, force: bool) -> None
         click.echo(f'Copied the course "{title}" into {folder}. Your work is saved there.')
         if is_self_study:
             _point_to_answers(folder if is_packaged else Path(origin))
+        if is_self_study and not is_packaged:
+            _name_work_left_behind(Path(origin), files, messages)
     elif report.lines():
         click.echo(f"Updated {folder} from {origin}")
     else:
@@ -217,6 +224,17 @@ def _point_to_answers(course: Path) -> None:
     answers = [unit.answers for unit in read_course(course).units if unit.answers.is_file()]
     if answers:
         click.echo(f"The units' written problems have worked answers, such as {answers[0]}.")
+
+
+def _name_work_left_behind(course: Path, files: Files, messages: _Messages) -> None:
+    """Tell a learner who has worked in the course's source that their copy lacks that work."""
+    if notebooks := edited_notebooks(course, files):
+        names = ", ".join(path.relative_to(course).as_posix() for path in notebooks)
+        notice = (
+            f"Your copy does not have the edits that were made in {course}, to {names}. They are "
+            "still there. To continue with them, copy your cells into the new notebooks."
+        )
+        messages.tell([notice])
 
 
 def _compare_labkit(folder: Path, messages: _Messages) -> None:
@@ -272,6 +290,16 @@ def _refresh_start_page(folder: Path, messages: _Messages) -> None:
     with suppress(OSError, CourseError), using_course(folder) as course:
         notices.keep(messages.news, problems)
         start_page.show_progress(course)
+
+
+def _add_vs_code_settings(folder: Path) -> None:
+    """Give a learner's copy labkit's settings for VS Code, unless it has settings already."""
+    if not folders.is_started(folder):
+        return  # A course's source or an instructor's handout must not change.
+    with suppress(OSError):  # The file exists, or the folder is read-only.
+        (folder / ".vscode").mkdir(exist_ok=True)
+        with (folder / ".vscode" / "settings.json").open("xb") as file:
+            file.write(_VS_CODE_SETTINGS.read_bytes())
 
 
 def _prepare_workspaces(folder: Path) -> Path | None:

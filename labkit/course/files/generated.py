@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from labkit.catalog import CourseError, cells
+from labkit.catalog.course import source_files
 from labkit.course.files.manifest import digest
 from labkit.course.files.symlinks import refuse_links
 
@@ -77,6 +78,18 @@ def is_untouched(folder: Path, manifest: str) -> bool:
     """Return whether the generated files that are in a folder are exactly as they were written."""
     digests = _read_manifest(folder / manifest)
     return all(_digest_of(folder / name) in (value, None) for name, value in digests.items())
+
+
+def edited_notebooks(source: Path, handout: Files) -> list[Path]:
+    """List the learners' notebooks in a course's source that hold work which a handout lacks."""
+    digests = _read_manifest(source / RELEASE_MANIFEST)
+    notebooks = []
+    for path in (*source_files(source / "notebooks"), *source_files(source / "exercises")):
+        name = path.relative_to(source).as_posix()
+        is_changed = path.suffix == ".ipynb" and _digest_of(path) != digests.get(name)
+        if is_changed and not _has_same_cells(path, handout.get(name, b"")):
+            notebooks.append(path)
+    return notebooks
 
 
 def refuse(summary: str, problems: Sequence[str]) -> None:

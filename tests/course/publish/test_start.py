@@ -1,5 +1,6 @@
 """`labkit start` gives a learner a copy of the course, and never overwrites their work."""
 
+import json
 import os
 import secrets
 import signal
@@ -8,6 +9,7 @@ import sys
 import time
 import urllib.request
 from pathlib import Path
+from unittest.mock import Mock
 
 import nbformat
 import pytest
@@ -16,7 +18,7 @@ from click.testing import CliRunner, Result
 from labkit.catalog import read_course
 from labkit.cli import main
 from labkit.course.notebook.continuing import is_available
-from labkit.course.publish import handout, scaffold
+from labkit.course.publish import handout, scaffold, self_study
 from labkit.course.publish.text import START
 from tests.harness.courses import labkit, replace_in
 from tests.harness.lab import free_port
@@ -144,6 +146,59 @@ def test_release_refuses_a_handout_that_students_would_refuse(source: Path) -> N
     replace_in(source / "course.toml", "include = []", 'include = ["sitecustomize.py"]')
     result = labkit("release", "--handout", source.parent / "handout")
     assert result.exit_code == 2 and "may not contain 'sitecustomize.py'" in result.output
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_start_builds_the_course_only_if_something_has_changed(
+    source: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    start()
+    copy = source / "labkit-work"
+    build = Mock(wraps=handout.build)
+    monkeypatch.setattr(handout, "build", build)
+    notebook = (copy / NOTEBOOK).read_bytes()
+    checks = (copy / CHECKS).read_bytes()
+
+    (copy / NOTEBOOK).unlink()
+    start()
+    assert (copy / NOTEBOOK).read_bytes() == notebook
+    replace_in(copy / NOTEBOOK, "# YOUR CODE HERE", "mine = 1")
+    assert "up to date" in start().output
+    assert build.call_count == 0
+
+    (copy / CHECKS).write_text("damaged")
+    start()
+    assert (copy / CHECKS).read_bytes() == checks
+    assert build.call_count == 1
+
+    monkeypatch.setattr(self_study, "library_files", dict)  # as after an upgrade
+    start()
+    start()
+    assert build.call_count == 2
+    assert "mine = 1" in (copy / NOTEBOOK).read_text()
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_first_copy_names_the_notebooks_that_were_edited_in_the_source(source: Path) -> None:
+    assert labkit("release").exit_code == 0
+    replace_in(source / NOTEBOOK, "# YOUR CODE HERE", "mine = 1")
+    nbformat.write(nbformat.v4.new_notebook(), source / "notebooks" / "notes.ipynb")
+    only_run = source / "exercises/second/second.ipynb"
+    only_run.write_text(only_run.read_text().replace('count": null', 'count": 1'))
+
+    assert f"to notebooks/notes.ipynb, {NOTEBOOK}. They are still there" in start().output
+    assert "mine = 1" in (source / NOTEBOOK).read_text()
+    assert NOTEBOOK not in start().output
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_copy_gets_settings_for_vs_code_unless_it_has_its_own(source: Path) -> None:
+    start()
+    settings = source / "labkit-work" / ".vscode" / "settings.json"
+    assert json.loads(settings.read_text())["notebook.lineNumbers"] == "on"
+    settings.write_text("{}")
+    start()
+    assert settings.read_text() == "{}"
 
 
 @pytest.mark.usefixtures("slow")
