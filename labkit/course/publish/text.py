@@ -20,6 +20,7 @@ from labkit.catalog.course import SOLUTIONS
 from labkit.catalog.schedule import format_hours
 from labkit.course.files.dependencies import direct_prerequisites
 from labkit.course.publish.contract import contract, how_to_check
+from labkit.course.publish.glossary import link_title
 
 START = "notebooks/00-start.ipynb"
 
@@ -72,6 +73,8 @@ class CourseText:
     def with_links(self, markdown: str, folder: Path) -> str:
         """Point the links to units and labs at the learner's notebooks, if those are handed out.
 
+        A link to a term of the glossary gets its definition as a title.
+
         Args:
             markdown: The author's text.
             folder: The folder to which its links are relative.
@@ -85,7 +88,8 @@ class CourseText:
             return _dropped_label(label, target)
         entry = self._entries_by_path.get(target)
         if entry is None:
-            return link[0]
+            title = link_title(target, link["rest"].removeprefix("#"))
+            return f"{link[0].removesuffix(')')} {title})" if title else link[0]
 
         if isinstance(entry, Unit) and label.lower() == f"unit {entry.name}":
             label = label.removesuffix(entry.name) + str(entry.number)

@@ -7,12 +7,14 @@ from pathlib import Path
 
 import nbformat
 import pytest
+from bs4 import BeautifulSoup
 from click.testing import CliRunner
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
 
 from labkit.catalog import Course, cells, use_course
 from labkit.cli import main
 from labkit.course.files import generated
+from labkit.course.files.sealed import rendered
 from labkit.course.publish import handout
 from labkit.course.publish.text import CourseText
 from tests.course.edited_courses import markdown, read_toml, try_random_edits, write_toml
@@ -145,6 +147,17 @@ def test_other_links_lead_to_the_same_file_from_the_learners_notebook(course: Co
         assert text.of_cell(source, owner) == source.replace("../../../", root)
         for address in ("https://a.org/b/../c", "<https://a.org>", "http://[", "/a", "#Next"):
             assert text.of_cell(f"[a]({address})", owner) == f"[a]({address})"
+
+
+def test_a_link_to_a_term_shows_its_definition(course: Course) -> None:
+    (course.root / "glossary.md").write_text(
+        "| term | Definition |\n|---|---|\n"
+        '| <a id="node"></a>**node** | A "computer" (or `Node`) for $5 \\| $6. |\n'
+    )
+    links = '[a](X#node), [b](X#node "Mine"), [c](X#other)'.replace("X", "../../../glossary.md")
+    html = rendered(CourseText(course).of_cell(links, course.unit("intro")))
+    titles = [link.get("title") for link in BeautifulSoup(html, "html.parser").select("a")]
+    assert titles == ['A "computer" (or Node) for $5 | $6.', "Mine", None]
 
 
 def test_next_follows_the_weeks_when_a_lab_is_postponed(course: Course) -> None:
