@@ -49,7 +49,23 @@ def names(course: Course) -> list[str]:
 
 
 def test_a_lab_alone_needs_only_a_few_lines() -> None:
-    assert len(file_for_entries(COURSE, [COURSE.lab("raft-election")]).splitlines()) <= 10
+    assert len(file_for_entries(COURSE, [COURSE.lab("raft-election")]).splitlines()) <= 11
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(
+    ("record", "origin"), [('stock = "0.12.0"', "labkit 0.12.0"), ("", "an earlier labkit")]
+)
+def test_outdated_stock_labs_are_named_before_they_fail_to_load(
+    record: str, origin: str, tmp_path: Path
+) -> None:
+    course = new_course(tmp_path / "course", COURSE.root, labs=["quorum-store"])
+    assert "Warning" not in labkit("release").output
+
+    replace_in(course.file, f'stock = "{COURSE.stock}"', record)
+    (course.lab("quorum-store").folder / "checks.py").write_text("from labkit import earlier")
+    for command in (["release"], ["grade", tmp_path], ["export", "gradescope", "quorum-store"]):
+        assert f"copy of quorum-store is from {origin}," in labkit(*command).output
 
 
 def test_what_a_lab_builds_on_comes_first_and_is_not_released() -> None:
