@@ -27,7 +27,7 @@ NOTEBOOKS = [
 ABSOLUTE_PATH = re.compile(
     r"(?<![\w./:\-])(?:/(?:home|Users|root|work|tmp|var|opt|usr|mnt|srv|private)/\w|[A-Z]:\\\w)"
 )
-LINK_TO_FILE = re.compile(r"\]\((?!https?:|mailto:|#)([^()\s#]+)(?:#([^()\s]*))?\)")
+LINK_TO_FILE = re.compile(r'\]\((?!https?:|mailto:|#)([^()\s#]+)(?:#([^()\s]*))?(?: "[^"]*")?\)')
 
 
 @cache

@@ -82,9 +82,12 @@ def is_untouched(folder: Path, manifest: str) -> bool:
 
 def edited_notebooks(source: Path, handout: Files) -> list[Path]:
     """List the learners' notebooks in a course's source that hold work which a handout lacks."""
-    digests = _read_manifest(source / RELEASE_MANIFEST)
+    digests = {}
+    with suppress(CourseError):  # Without the digests, the cells alone decide.
+        digests = _read_manifest(source / RELEASE_MANIFEST)
+    paths = [*source_files(source / "notebooks"), *source_files(source / "exercises")]
     notebooks = []
-    for path in (*source_files(source / "notebooks"), *source_files(source / "exercises")):
+    for path in (*sorted(source.glob("*.ipynb")), *paths):
         name = path.relative_to(source).as_posix()
         is_changed = path.suffix == ".ipynb" and _digest_of(path) != digests.get(name)
         if is_changed and not _has_same_cells(path, handout.get(name, b"")):

@@ -75,8 +75,9 @@ def _digest_of_sources(course: Path) -> str:
     """Return a digest of the course's files and of the library, which builds the handout."""
     paths = [course / FILE, *handout.included_files(read_course(course))]
     paths += [path for name in FOLDERS for path in source_files(course / name)]
-    paths += library_files().values()
-    lines = [f"{path} {digest(path.read_bytes())}" for path in paths]
+    # Only relative names count, because uvx installs the same library in ever new places.
+    files = {path.relative_to(course).as_posix(): path for path in paths} | library_files()
+    lines = [f"{name} {digest(path.read_bytes())}" for name, path in files.items()]
     return digest("\n".join(lines).encode(errors="surrogateescape"))
 
 

@@ -1,34 +1,33 @@
-"""Notices that a course's stock labs come from another version of labkit.
+"""Notices that a course's stock units and labs come from another version of labkit.
 
-A course keeps its own copy of each lab, which an upgrade of labkit leaves alone. Comparing the
-files would warn for ever about a lab that the instructor has adapted, so `course.toml` records the
+A course keeps its own copy of each, which an upgrade of labkit leaves alone. Comparing the files
+would warn for ever about a lab that the instructor has adapted, so `course.toml` records the
 version instead.
 """
 
 import labkit
 from labkit.catalog import Course, read_course, stock_folder
 from labkit.catalog.stock import has_stock_course
-from labkit.engine.trace.descriptions import count_of, join_names
+from labkit.engine.trace.descriptions import join_names
 
-_MAX_NAMED_LABS = 5
+NO_STOCK = "none"  # `stock` in a course that began empty, whatever it calls its own labs
 
 
 def outdated_labs_warning(course: Course) -> str:
-    """Return a warning if the course's stock labs are not this labkit's, or else "".
+    """Return a warning if the course's stock units or labs are not this labkit's, or else "".
 
     This loads no lab, because an old one may import what labkit no longer has.
     """
-    if course.stock == labkit.__version__ or not has_stock_course():
+    if course.stock in (labkit.__version__, NO_STOCK) or not has_stock_course():
         return ""
-    stock_names = {lab.name for lab in read_course(stock_folder()).labs}
-    names = [lab.name for lab in course.labs if lab.name in stock_names]
+    stock_packages = {entry.package for entry in read_course(stock_folder()).entries}
+    names = [entry.name for entry in course.entries if entry.package in stock_packages]
     if not names:
         return ""
-    labs = join_names(names) if len(names) <= _MAX_NAMED_LABS else count_of(len(names), "lab")
     origin = f"labkit {course.stock}" if course.stock else "an earlier labkit"
     return (
-        f"this is labkit {labkit.__version__}, but the course's copy of {labs} is from {origin}, "
-        "so it lacks later corrections and may not load. See “An upgrade of labkit” in "
-        f"{stock_folder() / 'docs' / 'instructor-guide.md'}. To keep the labs as they are, write "
-        f'stock = "{labkit.__version__}" at the top of {course.file}.'
+        f"this is labkit {labkit.__version__}, but the course's copy of {join_names(names)} is "
+        f"from {origin}. Its checks may differ from this version's, and may not load. See “An "
+        f"upgrade of labkit” in {stock_folder() / 'docs' / 'instructor-guide.md'}. To keep the "
+        f'copy as it is, write stock = "{labkit.__version__}" at the top of {course.file}.'
     )
