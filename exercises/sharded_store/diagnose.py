@@ -53,17 +53,20 @@ def _cite_last_changes(past: Past, shard: int) -> list[Evidence]:
     return facts
 
 
-def _ownership_outside_log(past: Past) -> Cause | None:
-    """Detect a server that has changed `owns` in a step in which it applied no command."""
+def _with_doubt_about_log(past: Past, cause: Cause) -> Cause:
+    """Add a question if a server has changed `owns` in a step in which it applied no command.
+
+    That is only a doubt, because a correct program may update this attribute in a loop.
+    """
     for step in past.steps():
         if step.cause != "boot" and "owns" in step.changed and "index" not in step.changed:
-            hint = (
+            question = (
                 f"{step.node} changed `owns` without applying a command. Do all servers of a group "
                 "adopt a configuration at the same place in their log?"
             )
-            fact = cite(step, f"{step.node} changes its shards", attribute="owns")
-            return Cause("outside-the-log", hint, [fact])
-    return None
+            hint = f"{cause.hint}. {question}" if cause.hint else question
+            return Cause(f"{cause.diagnosis}-outside-log", hint, cause.evidence)
+    return cause
 
 
 def anomaly(past: Past, kind: str, write: Call, key: str) -> Cause:
@@ -74,14 +77,13 @@ def anomaly(past: Past, kind: str, write: Call, key: str) -> Cause:
     if violation := first_violation(past.trace, [one_owner], before=past.seq):
         hint = f"According to the `owns` attribute, {violation.message} at {violation.time:.3f} s"
         return Cause("two-owners", hint, violation.evidence)
-    if cause := _ownership_outside_log(past):
-        return cause
     shard = shard_of(key)
     move = _last_move(past, shard)
     if move is None or move.time <= write.time - MOVE_DURATION:
-        return Cause(kind)
+        return _with_doubt_about_log(past, Cause(kind))
     hint = f"Shard {shard}, which holds {key}, changed owners at {move.time:.3f} s"
-    return Cause(f"{kind}-in-move", hint, _cite_last_changes(past, shard))
+    in_move = Cause(f"{kind}-in-move", hint, _cite_last_changes(past, shard))
+    return _with_doubt_about_log(past, in_move)
 
 
 def no_reply(past: Past, call: Call) -> Cause:
@@ -103,7 +105,7 @@ def no_reply(past: Past, call: Call) -> Cause:
             "list it"
         )
         missing = Cause("shard-missing", hint, _cite_last_changes(past, shard))
-        return _ownership_outside_log(past) or missing
+        return _with_doubt_about_log(past, missing)
 
     groups = {group_of(node) for node in past.nodes if is_server(node)}
     running_groups = {group_of(node) for node in past.up if is_server(node)}

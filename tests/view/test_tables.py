@@ -91,7 +91,7 @@ def texts(row: dict) -> dict:
         ({"a": {}, "b": {}, "store": {}}, {"a": {}, "store": {}}),
         ({"resps": [], "n": 0, "val": 18}, {None: {"val": "18"}}),
         ({"helper": Helper()}, {"helper.seen": {"a": "✓"}}),
-        ({"a": {3: Exception(), 4: "<b>"}}, {"a": {"3": "✓", "4": "<b>"}}),
+        ({"a": {3: Exception(), 4: "<GONE>"}}, {"a": {"3": "✓", "4": "<GONE>"}}),
         ({"a": {"x": {"version": 2, "value": "v"}}}, {"a": {"x": "v @ 2"}}),
         ({"a": {"x": ((2, "n1"), "v")}}, {"a": {"x": "v @ (2, n1)"}}),
     ],
