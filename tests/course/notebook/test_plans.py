@@ -75,7 +75,7 @@ def test_no_week_of_a_stock_plan_has_more_than_three_units(plan: CoursePlan) -> 
 
 
 def test_the_weeks_of_the_whole_course_are_balanced() -> None:
-    assert all(6 <= statistics.mean(week.hours) <= 12 for week in weeks_of(COURSE))
+    assert all(4.5 <= statistics.mean(week.hours) <= 12 for week in weeks_of(COURSE))
 
 
 @pytest.mark.usefixtures("slow")

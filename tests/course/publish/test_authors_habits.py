@@ -103,7 +103,7 @@ def test_an_answer_is_noticed_in_a_file_that_is_only_copied() -> None:
     assert not secret_marker(b'{"cells": [1, 2]}')
     assert not secret_marker(b"## Ignore\n\n## Solution")
     assert not secret_marker(b"Write `# BEGIN SOLUTION` first.")
-    assert not secret_marker(COURSE.lab("bully").notebook.read_bytes())
+    assert not secret_marker(COURSE.lab("mutual-exclusion").notebook.read_bytes())
 
 
 def images(**data: str) -> dict:
