@@ -64,8 +64,10 @@ def test_outdated_stock_labs_are_named_before_they_fail_to_load(
 
     replace_in(course.file, f'stock = "{COURSE.stock}"', record)
     (course.lab("quorum-store").folder / "checks.py").write_text("from labkit import earlier")
+    use_course(course.root.rename(tmp_path / "old"))  # This process has loaded the intact checks.
+    assert "ImportError" in labkit("release").output
     for command in (["release"], ["grade", tmp_path], ["export", "gradescope", "quorum-store"]):
-        assert f"copy of quorum-store is from {origin}," in labkit(*command).output
+        assert f"copy of quorum-store is from {origin}." in labkit(*command).output
 
 
 def test_what_a_lab_builds_on_comes_first_and_is_not_released() -> None:
