@@ -18,7 +18,7 @@ from labkit.catalog import cells, use_course
 from labkit.course import check, finished_system
 from labkit.course.files.openings import stored_opening
 from labkit.course.publish import handout
-from tests.harness.audit import every_nth, in_audit
+from tests.harness.audit import every_nth, in_audit, sampled
 from tests.harness.courses import labkit, notebook, replace_in
 from tests.harness.suites import COURSE, LABS, LABS_WITH_STARTER, STAGED_LABS, lab_suite
 
@@ -105,7 +105,7 @@ def test_the_last_edit_gives_full_marks(lab: str, seeds: list[int] | None) -> No
     assert result.passed, result_text(result)
 
 
-@pytest.mark.parametrize("lab", ["rpc", *(in_audit(lab) for lab in STAGED_LABS if lab != "rpc")])
+@pytest.mark.parametrize("lab", sampled(STAGED_LABS, always=["bully"]))
 def test_each_edit_leads_to_the_next_stage_and_its_failing_run(lab: str) -> None:
     exercise = lab_suite(lab).exercise
     with notebook() as session:

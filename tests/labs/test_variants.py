@@ -20,7 +20,7 @@ from tests.view.claims import false_claims, tell
 
 def correct_programs_and_runs() -> Iterator[object]:
     programs = [(lab, name) for lab in LABS for name in lab_suite(lab).correct]
-    # Each solved notebook checks its lab's reference.
+    # Each solved notebook checks its lab's reference, which for a lab with stages is in the audit.
     other_designs = [(lab, name, 1) for lab, name in programs if name != REFERENCE]
     yield from every_nth(5, other_designs)
     yield from (in_audit(lab, name, 3) for lab, name in programs)

@@ -20,7 +20,7 @@ from tests.harness.audit import sampled
 from tests.harness.lab import Lab
 from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector, read_animations
-from tests.harness.suites import COURSE, LABS_WITH_STARTER
+from tests.harness.suites import COURSE, LABS_WITH_STARTER, STAGED_LABS
 from tests.notebooks.executor import (
     REPOSITORY,
     SOLVED,
@@ -67,6 +67,16 @@ def assert_small_enough(executed: nbformat.NotebookNode) -> None:
     assert saved_bytes + 3 * FAILURE_BYTES < MAX_BYTES_WITH_FAILURES
 
 
+def cells_left_to_the_audit(path: Path) -> list[str]:
+    """Return the ids of a solved notebook's cells that repeat the runs of other tests."""
+    if path.stem in ALWAYS_SUBMITTED:
+        return []
+    ids = ["submit", *OWN_SYSTEM_CELLS]
+    if path in (COURSE.lab(lab).solved for lab in STAGED_LABS):
+        ids.append("check")  # test_stages.py checks the program after the last edit.
+    return ids
+
+
 @dataclass(frozen=True)
 class Execution:
     """An executed notebook, the same cells as they are committed, and its animations' folder."""
@@ -86,8 +96,7 @@ def executed(
     def execute_once(path: Path) -> Execution:
         is_inspected = pytestconfig.getoption("audit") or path in ALWAYS_INSPECTED
         folder = tmp_path_factory.mktemp("animations") if is_inspected else None
-        submits = pytestconfig.getoption("audit") or path.stem in ALWAYS_SUBMITTED
-        omitted_cells = () if submits else ("submit", *OWN_SYSTEM_CELLS)
+        omitted_cells = () if pytestconfig.getoption("audit") else cells_left_to_the_audit(path)
         with no_running_loop():
             notebook = execute(path, animations=folder, with_previews=True, without=omitted_cells)
         committed = read(path, without=omitted_cells)
