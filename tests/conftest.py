@@ -97,10 +97,13 @@ def _own_progress(tmp_path_factory: pytest.TempPathFactory) -> None:
 
 
 @pytest.fixture(autouse=True)
-def _whole_advances(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Without a browser that asks again, a live view must get to its time on a busy machine too."""
+def _whole_advances() -> Iterator[None]:
+    """A live view in this process gets to its time at once, however busy the machine is.
+
+    In a real kernel, later ticks make up for a spent budget. Here, the view's loop may never tick.
+    """
     live = sys.modules.get("labkit.view.live")
-    if live is None or "browser" in request.fixturenames:
+    if live is None:
         yield
         return
     with patch.object(live, "ADVANCE_BUDGET_SECONDS", 60.0):

@@ -81,8 +81,7 @@ def test_a_fault_under_click_to_advance_reaches_the_notebooks_cluster(page: Page
     page.locator(".lk-play").click()
     expect(page.locator(".lk-words")).to_contain_text("n5 crashes")
     expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
-    # By now the cluster is usually further ahead, but how far depends on the machine's load.
-    assert not cluster.up("n5")
+    assert cluster.now > 0.501
 
     page.locator("[data-node=n1]").press("Enter")
     page.locator(".lk-inspector").get_by_role("button", name="Crash").click()

@@ -224,13 +224,12 @@ def test_a_run_with_a_name_error_can_be_rewound_after_the_name_is_defined(notebo
 
 
 @pytest.mark.parametrize("speed", [None, 1.0])
-def test_a_playing_cluster_waits_at_an_exception_for_the_picture(speed, monkeypatch):
+def test_a_playing_cluster_waits_at_an_exception_for_the_picture(speed):
     class Clumsy(Node):
         async def start(self):
             await self.sleep(0.001 if self.id == "n1" else 0.002)
             raise ValueError
 
-    monkeypatch.setattr(live, "ADVANCE_BUDGET_SECONDS", 60)
     cluster = Cluster(Clumsy, size=2)
     view = FakeView(cluster, Mock(time=lambda: 0.0), speed=speed)
     for shown_time, cluster_time in [(0, 0.001), (0.0005, 0.001), (0.001, 0.002)]:
