@@ -15,7 +15,7 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - name: List the labs and units in course.toml
         id: list
         shell: python
@@ -34,11 +34,11 @@ jobs:
     runs-on: ubuntu-latest # has Chrome and npm
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs etcd, Valkey and PostgreSQL with it
+      - uses: mamba-org/setup-micromamba@v3 # .ci/run installs etcd, Valkey and PostgreSQL with it
       - name: Allow user namespaces, which the grader's sandbox needs
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/run
@@ -54,8 +54,8 @@ jobs:
       matrix:
         subject: ${{ fromJSON(needs.subjects.outputs.names) }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.13"
       - run: make audit AUDIT_ARGS="$SUBJECT"

@@ -26,11 +26,11 @@ jobs:
     runs-on: ubuntu-latest # has Chrome and npm
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.11" # the oldest that labkit supports
-      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs the newest Python, etcd, Valkey and PostgreSQL with it
+      - uses: mamba-org/setup-micromamba@v3 # .ci/run installs the newest Python, etcd, Valkey and PostgreSQL with it
       - name: Allow user namespaces, which the grader's sandbox needs
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Take the newest versions, and list them
@@ -49,8 +49,8 @@ jobs:
     runs-on: ${{ matrix.system }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.15" # the newest that labkit supports, as in .ci/run
       - name: Install labkit with the pinned versions
@@ -70,8 +70,8 @@ jobs:
     runs-on: ${{ matrix.system }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.13"
       - run: python -m pip install --constraint constraints.txt .

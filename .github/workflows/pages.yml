@@ -19,11 +19,11 @@ jobs:
   build:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.13"
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/labkit
           key: site-${{ github.sha }}
@@ -37,9 +37,10 @@ jobs:
       - run: pip install --constraint constraints.txt '.[site]'
       # The stock course's answers are public. For a graded course, remove --self-study, and consider --week.
       - run: labkit site build/site --self-study --pdf --pyodide "$RUNNER_TEMP/pyodide"
-      - uses: actions/upload-pages-artifact@v3 # v4 leaves out hidden folders, such as .solutions
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
+          include-hidden-files: true # such as .solutions
 
   deploy:
     needs: build
@@ -52,4 +53,4 @@ jobs:
       url: ${{ steps.deployment.outputs.page_url }}
     steps:
       - id: deployment
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

@@ -13,8 +13,8 @@ jobs:
     runs-on: ubuntu-latest # has Chrome and npm, which the PDF needs
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.13"
       - name: Build the wheel, and check that it has the tag's version
@@ -29,7 +29,7 @@ jobs:
           pip install --constraint constraints.txt '.[site]'
           labkit site build/site --self-study --pdf
           cp build/site/course.pdf "dist/labkit-course-${GITHUB_REF_NAME#v}.pdf"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: dist
           path: dist
@@ -41,7 +41,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           name: dist
           path: dist
