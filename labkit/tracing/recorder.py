@@ -42,6 +42,9 @@ MAX_CHANGES_PER_STEP = 100
 # that limit, and a generous allowance for examining each event at that instant.
 _CPU_LIMIT_FACTOR = 4
 _CPU_SECONDS_PER_EVENT = 0.002
+# Examining a step of a node with much state takes about 10 ms, however few events the step has.
+# Hundreds of such steps share an instant when held messages are released.
+_CPU_SECONDS_PER_EXAMINED_STEP = 0.03
 
 
 class Finished(BaseException):
@@ -151,7 +154,7 @@ class Recorder:
 
     def begin_step(self, process: ObservedProcess, kind: NodeStepKind) -> None:
         """Implement `StepObserver`."""
-        self._extend_cpu_limit(process.loop, event_count=1)
+        self._extend_cpu_limit(process.loop, _CPU_SECONDS_PER_EVENT)
         first_seq = first_seq_of_step(self.trace, kind)
         # Under a schedule each node has a time of its own, and the trace has that of the run.
         time = self.trace.now if self.trace is not self._cluster_trace else process.loop.now
@@ -216,7 +219,9 @@ class Recorder:
             return
 
         traced.tracer.stop()
-        self._extend_cpu_limit(process.loop, len(self.trace) - traced.step.first_seq)
+        event_count = len(self.trace) - traced.step.first_seq
+        extra_seconds = _CPU_SECONDS_PER_EXAMINED_STEP + _CPU_SECONDS_PER_EVENT * event_count
+        self._extend_cpu_limit(process.loop, extra_seconds)
         self._steps.end(len(self.trace))
         received = self._inboxes[process.id].update(step.number)
         if step.is_traced:
@@ -317,14 +322,14 @@ class Recorder:
     def _notice(self, sentence: str) -> None:
         self._steps.notices[sentence] = None
 
-    def _extend_cpu_limit(self, loop: VirtualLoop, event_count: int) -> None:
+    def _extend_cpu_limit(self, loop: VirtualLoop, extra_seconds: float) -> None:
         """Keep the watchdog from mistaking the cost of tracing for an endless loop."""
         if self._untraced_cpu_limit is None:
             self._untraced_cpu_limit = loop.step_cpu_limit
         if loop.now != self._instant:
             self._instant = loop.now
             loop.step_cpu_limit = self._untraced_cpu_limit * _CPU_LIMIT_FACTOR
-        loop.step_cpu_limit += _CPU_SECONDS_PER_EVENT * event_count
+        loop.step_cpu_limit += extra_seconds
 
 
 def _is_among(key: object, trace_keys: set[str]) -> bool:

@@ -92,6 +92,7 @@ class TraceFacts:
         self.arrivals = {}  # by step
         self.losses = set()
         self.states = defaultdict(list)  # the "state" and "crash" events, by node
+        self.crashes = list(self.trace.select("crash"))
         self.first_slowdowns = {}  # of each node's disk
         for event in self.trace[: max(step.end_seq for step in self.recording.steps)]:
             self._read(event)
@@ -155,9 +156,14 @@ class TraceFacts:
     def _is_undisturbed(self, document):
         """Return whether the trace has the node's state just before and just after a step."""
         step = self.recording.steps[document["number"] - 1]
-        own_kinds = {event.kind for event in self.trace[step.first_seq : step.end_seq + 1]}
+        time = self.trace[step.first_seq].time
+        # A crash within a step is recorded after it, and after any loss of its last message.
+        has_crashed = any(
+            crash.node == step.node and crash.time == time and crash.seq >= step.first_seq
+            for crash in self.crashes
+        )
         has_slow_disk = self.first_slowdowns.get(step.node, step.end_seq) < step.end_seq
-        return step.kind != "boot" and "crash" not in own_kinds and not has_slow_disk
+        return step.kind != "boot" and not has_crashed and not has_slow_disk
 
     def _values(self, document):
         step = self.recording.steps[document["number"] - 1]
