@@ -11,6 +11,7 @@ import sys
 from typing import Any
 
 from labkit.display import Card
+from labkit.view.kernel import display_replaceable
 from labkit.view.widget import Widget
 
 _ADVICE = "This is a saved copy. Run the cell to bring it to life."
@@ -62,7 +63,7 @@ class Fallback:
         bundle: Any = widget._repr_mimebundle_()
         data, metadata = bundle if isinstance(bundle, tuple) else (bundle, {})
         display(data | {"text/plain": ""}, metadata=metadata, raw=True)  # type: ignore[no-untyped-call]
-        self._display_handle = display(self._bundle(card), raw=True, display_id=True)  # type: ignore[no-untyped-call]
+        self._display_handle = display_replaceable(self._bundle(card), raw=True)
 
     def update(self, card: Card) -> dict[str, Any]:
         """Replace the static version.

@@ -34,7 +34,7 @@ from labkit.explore.runs.experiment import Plan, Run
 from labkit.explore.runs.repeatability import repeatability_warning
 from labkit.explore.searches.batches import Task
 from labkit.explore.searches.workers import Workers
-from labkit.view.kernel import shell
+from labkit.view.kernel import display_replaceable, shell
 
 # The shortest time between two updates of the progress bar, in seconds. Each update is a message
 # to the browser, and a run may take only milliseconds.
@@ -233,9 +233,7 @@ class Output:
         if self._handle is not None:
             self._handle.update(card)
         elif is_in_kernel():
-            from IPython.display import display
-
-            self._handle = display(card, display_id=True)  # type: ignore[no-untyped-call]
+            self._handle = display_replaceable(card)
 
 
 def is_in_kernel() -> bool:

@@ -1,4 +1,5 @@
-/* Scrolls JupyterLab to the output of the cell that the learner has just run. */
+/* Scrolls a notebook to the output of the cell that the learner has just run. */
+import { isVsCode, revealTopInVsCode } from "./vs_code.js";
 
 /** The space that is left above or below an output after scrolling, in pixels. */
 const MARGIN = 8;
@@ -48,6 +49,7 @@ export async function bringIntoView(output) {
 
   // A widget is rendered before it is attached.
   while (!signal.aborted && !output.offsetParent) await new Promise(requestAnimationFrame);
+  if (!signal.aborted && isVsCode()) return revealTopInVsCode(output);
   const scroller = output.closest(".jp-WindowedPanel-outer");
   if (signal.aborted || !scroller || !isAwaited(output.closest(".jp-Cell"), scroller)) return;
 

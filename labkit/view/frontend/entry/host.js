@@ -10,6 +10,7 @@ import { clamp } from "../base/numbers.js";
 import { playStaticPrediction } from "../base/prediction.js";
 import { storedPreference, storePreference } from "../base/preference.js";
 import { bringIntoView, isInRunningCell } from "../base/scrolling.js";
+import { isVsCode, serveReplaysInVsCode } from "../base/vs_code.js";
 
 /** A replay cannot push the rest of its page further away than this, in pixels. */
 const MAX_HEIGHT = 4000;
@@ -169,6 +170,7 @@ if (!document.documentElement.hasAttribute(INSTALLED)) {
   globalThis.addEventListener("message", passKey);
   globalThis.addEventListener("message", leaveReplay);
   globalThis.addEventListener("click", playStaticPrediction);
+  if (isVsCode()) serveReplaysInVsCode();
   // A replay may have asked before anyone listened.
   for (const iframe of document.querySelectorAll("iframe[data-player]")) {
     iframe.setAttribute("data-waiting", "");

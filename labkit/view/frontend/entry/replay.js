@@ -11,6 +11,7 @@ import { Player } from "../player/player.js";
 import { reportTakeovers } from "../base/scrolling.js";
 import { Trace } from "../data/trace.js";
 import { unpack } from "../base/unpack.js";
+import { connectToVsCode } from "../base/vs_code.js";
 
 /** @import { Recording } from "../types.d.ts" */
 
@@ -138,6 +139,7 @@ async function main() {
     followHostTheme(root);
     reportNotebookKeys();
     reportTakeovers();
+    connectToVsCode(root);
   }
 
   const player = new RecordingPlayer(root, recording);

@@ -4,6 +4,7 @@
  * labkit/explore/counterexamples/counterexample_view.py.
  */
 import { bringIntoView, isInRunningCell } from "../base/scrolling.js";
+import { isVsCode } from "../base/vs_code.js";
 
 /** After a jump, JupyterLab has measured the cells around the target within this time. */
 const SETTLE_MILLISECONDS = 400;
@@ -42,5 +43,6 @@ const verdict = document.currentScript?.parentElement;
 if (verdict) {
   linkSteps(verdict);
   linkHeadings(verdict);
-  if (isInRunningCell(verdict)) bringIntoView(verdict);
+  // VS Code does not tell an output whether its cell is running.
+  if (isInRunningCell(verdict) || isVsCode()) bringIntoView(verdict);
 }
