@@ -41,7 +41,7 @@ def test_no_file_names_a_folder_of_one_computer() -> None:
 
 
 @pytest.mark.usefixtures("subprocesses")
-def test_importing_labkit_loads_nothing_heavy() -> None:
+def test_importing_labkit_and_its_search_loads_nothing_heavy() -> None:
     heavy = [
         "IPython",
         "ipywidgets",
@@ -52,7 +52,7 @@ def test_importing_labkit_loads_nothing_heavy() -> None:
         "numpy",
         "rich",
     ]
-    code = f"import sys, labkit; print(*(name for name in {heavy} if name in sys.modules))"
+    code = f"import sys, labkit.explore; print(*(name for name in {heavy} if name in sys.modules))"
     loaded = subprocess.run(
         [sys.executable, "-c", code], capture_output=True, text=True, check=True
     ).stdout

@@ -19,7 +19,8 @@ from labkit.engine.trace.descriptions import join_names
 from labkit.view import assets
 from labkit.view.director import Director
 from labkit.view.layout import Cast
-from labkit.view.live import ADVANCE_BUDGET_SECONDS, ADVANCE_PARTS, LiveView
+from labkit.view import live
+from labkit.view.live import ADVANCE_PARTS, LiveView
 
 # Real seconds. No move can be kept waiting, so this only delays the start of playback.
 PREDETERMINED_BUDGET_SECONDS = 0.5
@@ -223,7 +224,7 @@ class ChallengeView(LiveView):
 
     def _advance(self, target_time: float) -> None:
         cluster = self._cluster
-        budget_seconds = ADVANCE_BUDGET_SECONDS
+        budget_seconds = live.ADVANCE_BUDGET_SECONDS
         if self._game.challenge.speed is None and self._game.attempt.is_predetermined:
             # The player crawls through a quiet period until it knows where that period ends.
             target_time = max(target_time, self._game.attempt.end_time)

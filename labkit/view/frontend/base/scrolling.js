@@ -49,13 +49,20 @@ export async function bringIntoView(output) {
 
   // A widget is rendered before it is attached.
   while (!signal.aborted && !output.offsetParent) await new Promise(requestAnimationFrame);
-  if (!signal.aborted && isVsCode()) return revealTopInVsCode(output);
   const scroller = output.closest(".jp-WindowedPanel-outer");
-  if (signal.aborted || !scroller || !isAwaited(output.closest(".jp-Cell"), scroller)) return;
+  const isWanted = isVsCode() || (scroller && isAwaited(output.closest(".jp-Cell"), scroller));
+  if (signal.aborted || !isWanted) return;
 
   globalThis.dispatchEvent(new Event(NEWER_OUTPUT));
   globalThis.addEventListener(NEWER_OUTPUT, release, { signal });
   output.toggleAttribute("data-awaited", true);
+  if (isVsCode()) {
+    clearTimeout(timer);
+    await revealTopInVsCode(output, signal);
+    release();
+    return;
+  }
+
   let height = 0;
   while (!signal.aborted) {
     if (output.offsetHeight !== height) {

@@ -8,8 +8,8 @@
  */
 import { isNotebookKey } from "./notebook_keys.js";
 
-/** These controls lose the reader's input if they lose the focus. */
-const TYPED_CONTROLS = "select, input:not([type=checkbox], [type=range])";
+/** These controls have keys of their own, so they keep the focus. */
+const KEYBOARD_CONTROLS = "select, input:not([type=checkbox], [type=range]), .lk-menu *";
 
 /** By default, VS Code scrolls 50 pixels for a notch of the wheel, which has 120 units. */
 const WHEEL_UNITS_PER_PIXEL = 120 / 50;
@@ -21,7 +21,8 @@ const MARGIN = 8;
 /* --- In the replay's iframe --- */
 
 /**
- * Report the wheel and clicks to the page, and act on the keys that it sends.
+ * Report the wheel and clicks to the page, and act on the keys that it sends. A sandboxed replay
+ * cannot tell which host it is in, and the other hosts ignore these reports.
  * @param {HTMLElement} root The player's element.
  */
 export function connectToVsCode(root) {
@@ -58,7 +59,7 @@ function reportClick({ detail: clickCount }) {
   if (!clickCount) return; // A key has pressed a button.
   // The click's own handlers come first, since they may move the focus.
   setTimeout(() => {
-    const needsFocus = document.activeElement?.matches(TYPED_CONTROLS) ||
+    const needsFocus = document.activeElement?.matches(KEYBOARD_CONTROLS) ||
       document.fullscreenElement || getSelection().type === "Range";
     if (!needsFocus) parent.postMessage({ labkit: "clicked" }, "*");
   });
@@ -86,21 +87,24 @@ export function serveReplaysInVsCode() {
  * Scroll back to the top of a new output, unless the learner has moved on. After Shift+Enter,
  * VS Code keeps the next cell in place, so a tall output grows out of the top of the window.
  * @param {HTMLElement} output
+ * @param {AbortSignal} signal Says that the learner or a newer output has taken over.
  */
-export async function revealTopInVsCode(output) {
+export async function revealTopInVsCode(output, signal) {
   let height;
   while (height !== output.offsetHeight) {
     height = output.offsetHeight;
     await new Promise((resolve) => setTimeout(resolve, SETTLE_MILLISECONDS));
   }
   const view = await visiblePartOfPage();
+  if (signal.aborted || !height || !view.height) return;
+
   // A lab's track of stages is an output of its own, and belongs to the verdict below it. It is
   // replaced while the check runs, so it must be measured at once.
   const firstPart = output.closest(".cell_container")?.querySelector("[data-awaited]") ?? output;
   const hiddenAbove = view.top - firstPart.getBoundingClientRect().top;
   // A widget can be just above the window, where its static version has pushed it before vanishing.
   const hasMovedOn = output.getBoundingClientRect().bottom < view.top - view.height / 2;
-  if (!height || !view.height || hiddenAbove <= 0 || hasMovedOn) return;
+  if (hiddenAbove <= 0 || hasMovedOn) return;
   const units = (hiddenAbove + MARGIN) * WHEEL_UNITS_PER_PIXEL * devicePixelRatio;
   turnWheel({ deltaY: -units, wheelDeltaY: units });
 }
