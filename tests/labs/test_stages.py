@@ -105,6 +105,7 @@ def test_the_last_edit_gives_full_marks(lab: str, seeds: list[int] | None) -> No
     assert result.passed, result_text(result)
 
 
+@pytest.mark.timeout(1800)  # Each of up to ten edits is checked twice, with all earlier stages.
 @pytest.mark.parametrize("lab", sampled(STAGED_LABS, always=["bully"]))
 def test_each_edit_leads_to_the_next_stage_and_its_failing_run(lab: str) -> None:
     exercise = lab_suite(lab).exercise

@@ -1,11 +1,11 @@
-# loses.clock = ["Valid history", "not-a-short-list"]
-# loses.own = ["Valid history", "not-a-short-list"]
-# loses.back = ["Valid history", "not-a-short-list"]
-# loses.order = ["Valid history", "not-a-short-list"]
-# loses.views = ["Valid history", "not-a-short-list"]
-# loses.answer = ["Valid history", "not-a-short-list"]
-# loses.together = ["Valid history", "not-a-short-list"]
-# loses.nothing = ["Valid history", "not-a-short-list"]
+# loses.clock = ["Valid history", "empty"]
+# loses.own = ["Valid history", "empty"]
+# loses.back = ["Valid history", "empty"]
+# loses.order = ["Valid history", "empty"]
+# loses.views = ["Valid history", "empty"]
+# loses.answer = ["Valid history", "empty"]
+# loses.together = ["Valid history", "empty"]
+# loses.nothing = ["Valid history", "empty"]
 
 
 class Yes(str):
