@@ -130,7 +130,10 @@ def _compare_pictures(reader: Reader, recording: dict[str, Any], offer: Offer) -
 
     story = recording["story"]
     for node, rows in story.get("watched", {}).items():
-        if so_far(rows) != reader.story["watched"].get(node, []):
+        # The recording of a failure leaves out some events, so the events' numbers differ.
+        labels = [label for _, *label in so_far(rows)]
+        live_labels = [label for _, *label in reader.story["watched"].get(node, [])]
+        if labels != live_labels:
             raise LabkitError(
                 f"`watch` labels {node} differently: it must depend only on the state"
             )

@@ -174,7 +174,8 @@ def test_run_all_in_a_learners_copy_gives_no_error(unit: str) -> None:
 @pytest.mark.notebook
 @pytest.mark.parametrize("name", sampled(SELF_CONTAINED_LABS, always=["rpc", "load-balancer"]))
 def test_run_all_on_a_starter_gives_no_error_and_can_be_saved(name: str) -> None:
-    assert_small_enough(execute(COURSE.lab(name).notebook))
+    # The last, ungraded cells need a finished lab, and say so.
+    assert_small_enough(execute(COURSE.lab(name).notebook, without=OWN_SYSTEM_CELLS))
 
 
 @pytest.mark.notebook
