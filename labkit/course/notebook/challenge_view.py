@@ -16,10 +16,9 @@ from labkit.authoring.attempt import Attempt, Move
 from labkit.authoring.challenge import Parameter
 from labkit.course.notebook.challenge_game import Game, Rehearsal
 from labkit.engine.trace.descriptions import join_names
-from labkit.view import assets
+from labkit.view import assets, live
 from labkit.view.director import Director
 from labkit.view.layout import Cast
-from labkit.view import live
 from labkit.view.live import ADVANCE_PARTS, LiveView
 
 # Real seconds. No move can be kept waiting, so this only delays the start of playback.
