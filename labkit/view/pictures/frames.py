@@ -28,6 +28,9 @@ CAPTION_SIZE = 15
 MAX_OPENING_BYTES = 35_000
 DETAIL_LEVELS = (80, 50, 30, 16, 8, 4)
 
+# A caption between the two real seconds at which it appears and disappears.
+TimedBeat = tuple[float, Beat, float]
+
 
 def subject(footage: Footage, shot: Shot, size: Size) -> Drawing:
     """Draw the ring if that is the view, and otherwise the cluster."""
@@ -57,7 +60,8 @@ def opening(footage: Footage, width: int, max_bytes: int) -> Picture:
         shot = Shot(footage.start, footage.end, clock, detail)
         stage = subject(footage, shot, (width, OPENING_STAGE_HEIGHT))
         captions = _readable_captions(footage, shot)
-        drawing = svg.stack([title, stage, _subtitles(captions, width)], gap=4)
+        subtitles = _subtitles(_dating_the_last(captions, footage, shot), width)
+        drawing = svg.stack([title, stage, subtitles], gap=4)
         alt = " ".join([footage.title, *(beat.sentence for _, beat, _ in captions)])
         picture = svg.card(drawing, width, alt, KEYFRAMES)
         if len(picture.svg.encode()) <= max_bytes:
@@ -65,8 +69,8 @@ def opening(footage: Footage, width: int, max_bytes: int) -> Picture:
     return picture
 
 
-def _readable_captions(footage: Footage, shot: Shot) -> list[tuple[float, Beat, float]]:
-    """Return the captions that there is time to read, each between its two real seconds."""
+def _readable_captions(footage: Footage, shot: Shot) -> list[TimedBeat]:
+    """Return the captions that there is time to read."""
     captions = []
     until = math.inf
     for beat in reversed(footage.beats):
@@ -77,7 +81,28 @@ def _readable_captions(footage: Footage, shot: Shot) -> list[tuple[float, Beat, 
     return captions[::-1]
 
 
-def _subtitles(captions: list[tuple[float, Beat, float]], width: int) -> Drawing:
+def _dating_the_last(captions: list[TimedBeat], footage: Footage, shot: Shot) -> list[TimedBeat]:
+    """Mark the last caption of a failing run as past, as the player does, once a card has changed.
+
+    An author chooses where an opening ends, but a violation may come long after the last caption.
+    """
+    if not captions or not footage.violation:
+        return captions
+    since, beat, until = captions[-1]
+    later_changes = [
+        instant
+        for track in footage.appearances.values()
+        for instant in track.instants
+        if beat.instant < instant <= footage.end
+    ]
+    if not later_changes:
+        return captions
+    outdated_at = max(shot.second(min(later_changes).time), since + MIN_HOLD_SECONDS)
+    dated = beat._replace(sentence=f"Earlier: {beat.sentence}")
+    return [*captions[:-1], (since, beat, outdated_at), (outdated_at, dated, until)]
+
+
+def _subtitles(captions: list[TimedBeat], width: int) -> Drawing:
     shapes = ""
     height = 0.0
     for since, beat, until in captions:
