@@ -1,7 +1,7 @@
 """Outputs on a page that behaves like VS Code's: it sees only its own wheel and real keys."""
 
 import pytest
-from playwright.sync_api import FrameLocator, Page, expect
+from playwright.sync_api import Frame, FrameLocator, Page, expect
 
 from labkit.explore.counterexamples.counterexample_view import verdict_html
 from labkit.view import Replay
@@ -28,6 +28,10 @@ SHOW_IN_WINDOW = """([html, top]) => {
   page.style = `position: fixed; top: ${top}px; width: 100%; height: 5000px; border: 0`;
   page.srcdoc = html;
 }"""
+TRACK = "<div data-awaited style='height:40px'></div>"
+TALL_VERDICT = verdict_html("<div id='tall' style='height:700px'></div>")
+# An output scrolls after its height has stayed the same for half a second.
+UNTIL_SETTLED_MILLISECONDS = 1200
 
 
 @pytest.fixture
@@ -73,11 +77,31 @@ def test_the_wheel_reaches_the_notebook_once_a_pane_is_at_its_end(page: Page, re
     assert page.evaluate("seen.wheel") == [-120]
 
 
-def test_a_verdict_that_has_grown_out_of_the_window_scrolls_back_to_its_track(page: Page):
-    track = "<div data-awaited style='height:40px'></div>"
-    output = track + verdict_html("<div style='height:700px'></div>")
+def show_above_the_window(page: Page, output: str) -> Frame:
+    """Show a notebook whose first 242 pixels are out of sight."""
     page.evaluate(SHOW_IN_WINDOW, [NOTEBOOK.format(output=output), -242])
-    notebook = page.locator("iframe").element_handle().content_frame()
+    return page.locator("iframe").element_handle().content_frame()
+
+
+@pytest.mark.parametrize("verdicts", [1, 2])
+def test_verdicts_that_have_grown_out_of_the_window_scroll_back_once(page: Page, verdicts: int):
+    notebook = show_above_the_window(page, TRACK + TALL_VERDICT * verdicts)
     notebook.wait_for_function("typeof seen === 'object' && seen.wheel.length")
+    page.wait_for_timeout(UNTIL_SETTLED_MILLISECONDS)
     # With its margin, that is 250 pixels, or five notches of 120 units.
     assert notebook.evaluate("seen.wheel") == [600]
+
+
+@pytest.mark.parametrize(
+    "output",
+    [
+        TALL_VERDICT + "<script>dispatchEvent(new Event('pointerdown'))</script>",
+        f"<div class='labkit-shown' data-awaited>{TALL_VERDICT}</div>",
+    ],
+    ids=["the learner clicks", "a note of why opens it"],
+)
+def test_a_verdict_does_not_scroll_the_page_away_from_the_learner(page: Page, output: str):
+    notebook = show_above_the_window(page, output)
+    notebook.locator("#tall").wait_for()
+    page.wait_for_timeout(UNTIL_SETTLED_MILLISECONDS)
+    assert notebook.evaluate("seen.wheel") == []

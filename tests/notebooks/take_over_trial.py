@@ -128,12 +128,13 @@ def _compare_pictures(reader: Reader, recording: dict[str, Any], offer: Offer) -
     def so_far(rows: list[list[Any]]) -> list[list[Any]]:
         return [row for row in rows if row[0] < reader.count]
 
+    def comparable(rows: list[list[Any]]) -> list[list[Any]]:
+        # The recording of a failure leaves out some events, so the events' numbers differ.
+        return [row[1:] for row in rows] if isinstance(offer.subject, Counterexample) else rows
+
     story = recording["story"]
     for node, rows in story.get("watched", {}).items():
-        # The recording of a failure leaves out some events, so the events' numbers differ.
-        labels = [label for _, *label in so_far(rows)]
-        live_labels = [label for _, *label in reader.story["watched"].get(node, [])]
-        if labels != live_labels:
+        if comparable(so_far(rows)) != comparable(reader.story["watched"].get(node, [])):
             raise LabkitError(
                 f"`watch` labels {node} differently: it must depend only on the state"
             )

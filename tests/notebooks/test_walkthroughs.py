@@ -174,7 +174,7 @@ def test_run_all_in_a_learners_copy_gives_no_error(unit: str) -> None:
 @pytest.mark.notebook
 @pytest.mark.parametrize("name", sampled(SELF_CONTAINED_LABS, always=["rpc", "load-balancer"]))
 def test_run_all_on_a_starter_gives_no_error_and_can_be_saved(name: str) -> None:
-    # The last, ungraded cells need a finished lab, and say so.
+    # The last, ungraded cells need a finished lab.
     assert_small_enough(execute(COURSE.lab(name).notebook, without=OWN_SYSTEM_CELLS))
 
 

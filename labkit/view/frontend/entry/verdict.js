@@ -43,6 +43,8 @@ const verdict = document.currentScript?.parentElement;
 if (verdict) {
   linkSteps(verdict);
   linkHeadings(verdict);
-  // VS Code does not tell an output whether its cell is running.
-  if (isInRunningCell(verdict) || isVsCode()) bringIntoView(verdict);
+  // VS Code does not tell an output whether its cell is running. A verdict within a widget, such as
+  // that of `why`, is opened by a click, so the learner is already looking at it.
+  const mayBeNew = isVsCode() && !verdict.closest(".labkit-shown");
+  if (isInRunningCell(verdict) || mayBeNew) bringIntoView(verdict);
 }
