@@ -82,6 +82,9 @@ window.FakeModel = class {
     if (message.type === "advance") this.advance(message);
     if (message.type === "fork") {
       setTimeout(() => this.answerFork(message), REPLY_DELAY);
+    } else if (message.type === "moves") {
+      const answer = { type: "moves", run: this.run, code: "scene.run(1.0)" };
+      setTimeout(() => this.emit(answer), REPLY_DELAY);
     } else if (["hello", "pull", "advance", "fault"].includes(message.type)) {
       setTimeout(() => this.answer(message), this.slow ? SLOW_REPLY_DELAY : REPLY_DELAY);
     }
@@ -117,7 +120,6 @@ window.FakeModel = class {
       columns[name] = values.slice(have, end);
     }
 
-    if (type === "moves") this.emit({ type, run: this.run, code: "scene.run(1.0)" });
     const greeting = { open_at: this.openAt, stay: this.stay };
     this.emit({
       type: "events",
