@@ -12,6 +12,7 @@ from typing import Any
 from labkit.engine.trace.descriptions import brief
 from labkit.engine.trace.state import Event
 from labkit.engine.trace.trace import Trace
+from labkit.protocols.bully.invariants import rank
 from labkit.view.director import say, short, story
 from labkit.view.parts import inner, inner_state
 
@@ -451,7 +452,7 @@ WHYS: dict[str, Callable[..., bool]] = {
     "All replicas now have this value.": lambda facts: all(
         facts.of(node, "value") == facts.of(facts.node, "value") for node in facts.trace.nodes
     ),
-    "It has the highest id.": lambda facts: facts.node == max(facts.trace.nodes),
+    "It has the highest id.": lambda facts: facts.node == max(facts.trace.nodes, key=rank),
     "Its fencing token, {}, is higher than all earlier ones.": lambda facts, token: all(
         (event.data.get("token") or 0) <= token
         for event in facts.trace.select("state")

@@ -17,5 +17,5 @@ class NeverStepsDown(Bully):
 
 MUTANTS = (
     Mutant("never probes", NeverProbes, {"adversary": "Highest node leads"}, seed=2),
-    Mutant("never steps down", NeverStepsDown, {"adversary": "One leader"}, seed=6),
+    Mutant("never steps down", NeverStepsDown, {"adversary": "One leader"}, seed=8),
 )
