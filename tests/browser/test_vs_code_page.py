@@ -98,7 +98,7 @@ def test_verdicts_that_have_grown_out_of_the_window_scroll_back_once(page: Page,
         TALL_VERDICT + "<script>dispatchEvent(new Event('pointerdown'))</script>",
         f"<div class='labkit-shown' data-awaited>{TALL_VERDICT}</div>",
     ],
-    ids=["the learner clicks", "a note of why opens it"],
+    ids=["the learner clicks", "it is within a widget"],
 )
 def test_a_verdict_does_not_scroll_the_page_away_from_the_learner(page: Page, output: str):
     notebook = show_above_the_window(page, output)

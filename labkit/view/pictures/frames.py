@@ -60,7 +60,7 @@ def opening(footage: Footage, width: int, max_bytes: int) -> Picture:
         shot = Shot(footage.start, footage.end, clock, detail)
         stage = subject(footage, shot, (width, OPENING_STAGE_HEIGHT))
         captions = _readable_captions(footage, shot)
-        subtitles = _subtitles(_dating_the_last(captions, footage, shot), width)
+        subtitles = _subtitles(_mark_outdated(captions, footage, shot), width)
         drawing = svg.stack([title, stage, subtitles], gap=4)
         alt = " ".join([footage.title, *(beat.sentence for _, beat, _ in captions)])
         picture = svg.card(drawing, width, alt, KEYFRAMES)
@@ -81,8 +81,8 @@ def _readable_captions(footage: Footage, shot: Shot) -> list[TimedBeat]:
     return captions[::-1]
 
 
-def _dating_the_last(captions: list[TimedBeat], footage: Footage, shot: Shot) -> list[TimedBeat]:
-    """Mark the last caption of a failing run as past, as the player does, once a card has changed.
+def _mark_outdated(captions: list[TimedBeat], footage: Footage, shot: Shot) -> list[TimedBeat]:
+    """Mark the last caption of a failing run with "Earlier" once a card has changed.
 
     An author chooses where an opening ends, but a violation may come long after the last caption.
     """
