@@ -55,7 +55,7 @@ _RuleHandler = tuple[int, _AnyHandler]
 # A rule's index, one of its handlers, and the step, envelope, call or event to pass to the handler.
 _Invocation = tuple[int, _AnyHandler, Any]
 
-RuleKind = Literal["safety", "liveness", "cost"]
+RuleKind = Literal["safety", "liveness", "limit", "cost"]
 
 _by_rule_index = itemgetter(0)
 
@@ -107,8 +107,10 @@ class Rule:
     Args:
         title: The rule's name, as learners see it.
         statement: What the rule requires, as learners see it.
-        kind: A "safety" rule must hold in every run of the system model, however short. "liveness"
-            and "cost" rules may depend on the scenario's clients and duration.
+        kind: A "safety" rule must hold in every run of the system model, however short. The other
+            kinds, "liveness", "limit" and "cost", may depend on the scenario's clients and
+            duration. A "limit" bounds an amount that defines the task, such as the size of a log
+            that must be compacted, so exceeding it is a bug. A "cost" is only about efficiency.
         memory: Creates the value of `past.memory` for this rule's handlers, once per run.
         optional: The names of messages, fields and attributes that a program need not have.
 

@@ -280,6 +280,11 @@ def _cite_moment(trace: Trace, seq: int) -> list[Evidence]:
     return [replace(cite(event, describe(event, trace)), is_inferred=True)]
 
 
+def is_cost(check: Property) -> bool:
+    """Return whether a property is a rule that a correct but wasteful program may violate."""
+    return isinstance(check, Rule) and check.kind == "cost"
+
+
 def is_safety(check: Property) -> bool:
     """Return whether a property is taken to hold in every prefix of a run, with any delays."""
     return not isinstance(check, Rule) or check.kind == "safety"
