@@ -265,7 +265,7 @@ no_data_in_views = Rule(
     "View service traffic",
     f"The messages to and from the view service total at most {VIEW_TRAFFIC_LIMIT:,} bytes in a "
     f"run, or {TRAFFIC_PER_VIEW} for each view if that is more. Identical messages count once.",
-    "cost",
+    "limit",
 )
 
 

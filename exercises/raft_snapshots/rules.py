@@ -406,7 +406,7 @@ def _why_wrong_chat(past: Past, step: Step, log: list[Any]) -> Cause:
 
 
 short_log = Rule(
-    "Log limit", f"A server keeps at most {LOG_LIMIT} applied entries in its log.", "cost"
+    "Log limit", f"A server keeps at most {LOG_LIMIT} applied entries in its log.", "limit"
 )
 
 

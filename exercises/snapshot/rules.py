@@ -618,7 +618,7 @@ overhead = Rule(
     f"Apart from one transfer of up to {TRANSFER_BYTES} bytes for each payment, a branch of a bank "
     f"with n branches sends and receives at most {SETUP_BYTES}n bytes, plus {SNAPSHOT_BYTES}n for "
     "each snapshot.",
-    "cost",
+    "limit",
     memory=Counter,  # counts the snapshots, and each branch's bytes
 )
 

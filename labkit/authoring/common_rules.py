@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
-from typing import Any
+from typing import Any, Literal
 
 from labkit.authoring.measure import describe_receivers
 from labkit.check import (
@@ -199,7 +199,12 @@ def _require_statement(function: str, limit: ByteLimit, statement: str) -> None:
 
 
 def disk_limit(
-    limit: ByteLimit, of: NodeFilter = _every_node, *, statement: str = "", hint: str = ""
+    limit: ByteLimit,
+    of: NodeFilter = _every_node,
+    *,
+    kind: Literal["cost", "limit"] = "cost",
+    statement: str = "",
+    hint: str = "",
 ) -> Rule:
     """Make the rule that a node's disk never holds more than a number of bytes.
 
@@ -208,6 +213,7 @@ def disk_limit(
     Args:
         limit: The number of bytes, or a function `limit(past)` that returns it.
         of: Selects the nodes by id. By default the rule applies to all.
+        kind: The rule's kind, as in `Rule`. Pass "limit" if the rule defines the lab's task.
         statement: The rule as learners read it. It is required if `limit` is a function.
         hint: Advice for learners. It must be true of every program that exceeds the limit.
 
@@ -216,7 +222,7 @@ def disk_limit(
     """
     _require_statement("disk_limit", limit, statement)
     statement = statement or f"A node's disk holds at most {limit:,} bytes."
-    rule = Rule("Disk limit", statement, kind="cost")
+    rule = Rule("Disk limit", statement, kind=kind)
 
     @rule.on_write
     def _check_disk_size(past: Past, step: Step) -> Violation | None:
@@ -245,7 +251,12 @@ def disk_limit(
 
 
 def traffic_limit(
-    limit: ByteLimit, of: NodeFilter = _every_node, *, statement: str = "", hint: str = ""
+    limit: ByteLimit,
+    of: NodeFilter = _every_node,
+    *,
+    kind: Literal["cost", "limit"] = "cost",
+    statement: str = "",
+    hint: str = "",
 ) -> Rule:
     """Make the rule that a node sends and receives at most a number of bytes in a run.
 
@@ -254,6 +265,7 @@ def traffic_limit(
     Args:
         limit: The number of bytes, or a function `limit(past)` that returns it.
         of: Selects the nodes by id. By default the rule applies to all.
+        kind: The rule's kind, as in `Rule`. Pass "limit" if the rule defines the lab's task.
         statement: The rule as learners read it. It is required if `limit` is a function.
         hint: Advice for learners. It must be true of every program that exceeds the limit.
 
@@ -262,7 +274,7 @@ def traffic_limit(
     """
     _require_statement("traffic_limit", limit, statement)
     statement = statement or f"A node sends and receives at most {limit:,} bytes in a whole run."
-    rule = Rule("Traffic limit", statement, kind="cost", memory=Counter)
+    rule = Rule("Traffic limit", statement, kind=kind, memory=Counter)
 
     @rule.on_send()
     def _count_bytes(past: Past, message: Envelope) -> Violation | None:
