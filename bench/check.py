@@ -60,7 +60,7 @@ def _check_here(core_count: int) -> dict[str, Any]:
     shell.run_cell(f"result = check({LAB!r})", store_history=True).raise_error()
     seconds = time.perf_counter() - start_time
     result = shell.user_ns["result"]
-    assert result.score == result.max and not result.notes, result.notes
+    assert result.score == result.max and not result.texts("note"), result.texts("note")
     workers = psutil.Process().children()
     return {"seconds": seconds, "megabytes": [_peak_megabytes(worker.pid) for worker in workers]}
 

@@ -42,7 +42,7 @@ for cell in json.loads(pathlib.Path(path).read_bytes())["cells"]:
 shell.run_cell("from labkit.course import check, submit")
 shell.run_cell(f"result = {line}").raise_error()
 result = shell.user_ns["result"]
-print(json.dumps(result.to_json() | {"warning": result.version_warning}))
+print(json.dumps(result.to_json() | {"warning": "".join(result.texts("warning"))}))
 """
 
 

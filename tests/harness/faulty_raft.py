@@ -21,4 +21,4 @@ ANSWER = """class Raft(Node):
 CHECK = """result = check("raft-election", part="quiet")
 steps = result.counterexample.recording.steps
 number = next(step.number for step in steps if step.error)
-print(result.output_note)"""
+print(*result.texts("remark"))"""

@@ -118,7 +118,7 @@ def test_each_edit_leads_to_the_next_stage_and_its_failing_run(lab: str) -> None
             assert result.card.text.startswith("[✓] " * edits + f"[{heading}]"), result.card.text
             assert ("Your next task" in result.card.text) == (edits > 0)
             assert ("Your code, as it is now" in result.card.html) == bool(result.counterexample)
-            assert not result.setback
+            assert "earlier code" not in result.card.text
             assert session.run(f"check({lab!r})").score == result.score
         session.run(program_after(lab, len(exercise.stages)))
         assert "Lab complete" in session.run(f"check({lab!r})").card.text

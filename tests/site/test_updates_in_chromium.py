@@ -23,7 +23,7 @@ NOTES = "notes = ['mine']"
 SHOW_VERDICT = """
 from labkit.course import check
 result = check("echo")
-int(result.score), result.version_warning
+int(result.score), "".join(result.texts("warning"))
 """
 
 

@@ -44,14 +44,14 @@ class PartScore(Record, frozen=True):
 
     Attributes:
         share: The fraction of the part's points, from 0 to 1.
-        code: The program's digest. A score from labkit 0.13 has none.
+        code: The program's digest.
         version: The versions of labkit and of the lab that judged it.
         is_rare: Whether points were lost in a run that a plain check of the part does not make.
     """
 
     share: float
-    code: str = ""
-    version: str = ""
+    code: str
+    version: str
     is_rare: bool = False
 
 

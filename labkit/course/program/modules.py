@@ -1,8 +1,9 @@
-"""Turns the code in a notebook's cells into a Python module that runs without the notebook."""
+"""Turns the code in a notebook's cells into a Python file: a module, or a script of cells."""
 
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterable, Sequence
 
 from labkit.catalog.importer import COURSE_IMPORT
@@ -10,6 +11,36 @@ from labkit.course.program.assembly import FUTURE_IMPORT
 from labkit.course.program.definitions import Cell, Definitions, Import, Statement
 from labkit.course.program.imports import imported_modules
 from labkit.engine.data.course_modules import is_course_module
+from labkit.engine.trace.descriptions import join_names
+
+# Begins each cell of a script. Editors such as VS Code recognize `# %%`, too.
+_CELL_MARKER = "# %% The cell"
+# A cell's title names only its last classes, because its messages usually precede its nodes.
+_MAX_NAMED_CLASSES = 3
+
+
+def as_script(header: str, sources: Iterable[str]) -> str:
+    """Return a file with a comment and some cells, each below a line that says which one it is."""
+    sections = [header]
+    for source in sources:
+        names = _main_names(Cell.parse("", source))
+        title = f"that defines {join_names(names)}" if names else "with this code"
+        sections.append(f"{_CELL_MARKER} {title}\n\n{source.strip()}")
+    return "\n\n\n".join(sections) + "\n"
+
+
+def cells_of_script(script: str) -> list[tuple[str, str]]:
+    """Return the title and the source of each cell in a result of `as_script`."""
+    _, *pieces = re.split(f"^(?={_CELL_MARKER} )", script, flags=re.MULTILINE)
+    sections = [piece.removeprefix("# %% ").partition("\n") for piece in pieces]
+    return [(title, source.strip()) for title, _, source in sections]
+
+
+def _main_names(cell: Cell) -> list[str]:
+    """Return the names by which a learner recognizes a cell: its classes, if it has any."""
+    definitions = [statement.code for statement in cell.statements]
+    class_names = [code.name for code in definitions if isinstance(code, ast.ClassDef)]
+    return class_names[-_MAX_NAMED_CLASSES:] or sorted(cell.defined_names)
 
 
 def as_module(names: Iterable[str], cells: Sequence[Cell]) -> str:

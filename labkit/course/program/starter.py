@@ -37,7 +37,7 @@ class Starter:
 
     @classmethod
     def of(cls, lab: Lab) -> Starter:
-        """Return a lab's starter as it was released. It is empty if the lab has none."""
+        """Return a lab's starter or stub as it was released. It is empty if the file is lost."""
         file = lab.folder / STARTER_FILE
         return cls(file.read_text("utf-8") if file.is_file() else "")
 

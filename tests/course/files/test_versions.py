@@ -71,11 +71,11 @@ def test_a_new_due_date_and_points_are_shown_and_cause_no_warning(course, copy, 
     replace_in(course.file, "\nreleased = false", "\npoints = 20\ndue = 2027-03-01T23:59:00+01:00")
     handout.write(use_course(course.root), tmp_path / "handout")
     use_course(copy.root)
-    assert session.run(ONE_RUN).version_warning == ""
+    assert session.run(ONE_RUN).texts("warning") == []
 
     labkit("start", copy.root, "--no-lab")
     use_course(copy.root)
-    assert session.run(replay).version_warning == ""
+    assert session.run(replay).texts("warning") == []
     session.run("from labkit.course import submit")
     result = session.run(f"submit('first', {str(course.lab('first').solved)!r})")
     for text in (repr(result), (copy.root / "notebooks/00-start.ipynb").read_text("utf-8")):
@@ -107,8 +107,8 @@ def test_code_in_another_lab_counts_only_if_it_is_imported(course):
 
 def test_a_students_own_files_cause_no_warning(course, copy, session):
     (copy.lab("first").folder / "scratch.py").write_text("x = 1")
-    assert session.run(ONE_RUN).version_warning == ""
-    assert session.run(replay_line(course, copy)).version_warning == ""
+    assert session.run(ONE_RUN).texts("warning") == []
+    assert session.run(replay_line(course, copy)).texts("warning") == []
 
 
 def test_edited_checks_are_named_in_text_and_html(copy, session):
@@ -121,10 +121,10 @@ def test_a_corrected_lab_asks_for_an_update_and_then_for_a_restart(course, copy,
     correct_the_checks(course)
     handout.write(use_course(course.root), tmp_path / "handout")
     use_course(copy.root)
-    assert "instructor has changed the checks" in session.run(ONE_RUN).version_warning
+    assert "instructor has changed the checks" in str(session.run(ONE_RUN).texts("warning"))
 
     labkit("start", copy.root, "--no-lab")
-    warning = session.run(ONE_RUN).version_warning
+    (warning,) = session.run(ONE_RUN).texts("warning")
     assert "still runs the old checks" in warning
     assert "labkit start" not in warning
 
@@ -134,13 +134,13 @@ def test_another_labkit_is_reported_by_check_and_submit(course, session, monkeyp
     submit = f"submit('first', {str(course.lab('first').notebook)!r})"
     session.run("from labkit.course import submit")
     for call in (ONE_RUN, submit):
-        assert "runs labkit 0.0.1, but your handout" in session.run(call).version_warning
+        assert "runs labkit 0.0.1, but your handout" in str(session.run(call).texts("warning"))
 
 
 def test_a_replay_line_names_both_versions_even_if_its_part_is_new(course, copy, session):
     correct_the_checks(course)
     both = f"version {version_in(course.root)} of first, but you have {version_in(copy.root)}"
-    assert both in session.run(replay_line(course, copy)).version_warning
+    assert both in str(session.run(replay_line(course, copy)).texts("warning"))
     with pytest.raises(CourseError, match=both):
         session.run(replay_line(course, copy, part="new"))
 
@@ -155,7 +155,7 @@ def test_a_deleted_check_comes_with_advice_that_restores_it(copy, session):
     with pytest.raises(CourseError, match=r"lack exercises/first/checks.py.*`labkit start`"):
         session.run(ONE_RUN)
     labkit("start", copy.root, "--no-lab")
-    assert session.run(ONE_RUN).version_warning == ""
+    assert session.run(ONE_RUN).texts("warning") == []
 
 
 @pytest.mark.usefixtures("slow")

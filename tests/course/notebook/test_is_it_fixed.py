@@ -109,7 +109,7 @@ def test_a_failure_is_tried_first_even_if_its_seed_is_not_among_the_parts_own(se
     result = session.run("check('first')")
     (part,) = result.parts
     assert (part.points, part.seed, part.runs) == (0, seed, 1)
-    assert result.retried == "The run that failed before still violates “No exceptions”."
+    assert result.texts("remark") == ["The run that failed before still violates “No exceptions”."]
 
 
 @pytest.mark.usefixtures("slow")
@@ -120,7 +120,7 @@ def test_an_edit_that_only_changes_the_schedule_does_not_hide_the_bug(session):
     assert (result.score, result.counterexample.seed) == (0, seed)
     assert result.counterexample.run.plan.variation
     assert "now passes, but another run violates that rule" in shown(result)
-    assert "still violates" in session.run("check('first')").retried
+    assert "still violates" in str(session.run("check('first')").texts("remark"))
 
 
 @pytest.mark.usefixtures("slow")
@@ -131,7 +131,7 @@ def test_a_real_fix_gets_its_points_and_an_account_of_what_was_tried(session):
     assert result.score == 10
     for report in result._repr_mimebundle_().values():
         assert report.count("“No exceptions” is gone: its run and 4 similar runs now pass.") == 1
-    assert not session.run("check('first')").retried
+    assert not session.run("check('first')").texts("remark")
 
 
 @pytest.mark.usefixtures("slow")
@@ -188,7 +188,7 @@ def test_all_parts_can_be_asked_for(check_breaking):
     check_breaking("C")
     result, _ = check_breaking("A", "C", arguments="all_parts=True")
     assert "6 of 10 points" in shown(result)
-    assert result.retried == "The run that failed before in `middle` still violates “C”."
+    assert result.texts("remark") == ["The run that failed before in `middle` still violates “C”."]
 
 
 def test_neither_a_cost_nor_an_independent_task_stops_a_check(check_breaking):
@@ -237,6 +237,6 @@ def test_a_check_hides_output_and_names_the_call_that_shows_it(session, capsys):
     result = session.run("result = check('first'); result")
     assert "booting" not in capsys.readouterr().out
     call = 'check("first", part="roll", seed=0)'
-    assert call in result.output_note
+    assert call in result.texts("remark")[0]
     session.run(call)
     assert capsys.readouterr().out.count("booting") == 1

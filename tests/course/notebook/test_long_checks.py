@@ -62,7 +62,7 @@ def test_a_script_sends_its_classes(course: Course, seeds_given) -> None:
     script = {"check": check, "__name__": "__main__"}
     exec("\n".join(cells.read_sources(course.lab("first").solved)), script)
     result = eval("check('first', part='adversary')", script)
-    assert result.score == result.max and "one processor" not in str(result.notes)
+    assert result.score == result.max and "one processor" not in str(result.texts("note"))
     assert seeds_given == [1, 2, 3, 4]
 
 
@@ -74,14 +74,14 @@ def test_workers_never_judge_by_other_checks_than_the_kernel(
     del sys.modules["exercises.first.checks"]
     call = "globals().pop('_labkit_failures', None); check('first', part='adversary', seeds=6)"
     result = session.run(call)
-    assert (result.counterexample.seed, result.parts[0].runs, result.notes) == (4, 5, ())
+    assert (result.counterexample.seed, result.parts[0].runs, result.texts("note")) == (4, 5, [])
     assert 4 in seeds_given
 
     progress.delete(remembered.LabFailures, "first")
     replace_in(file, "FAILING_SEED = 4", "FAILING_SEED = 9")
     result = session.run(call)
     assert result.counterexample.seed == 4
-    assert "`exercises.first.checks.FAILING_SEED` is not the same" in result.notes[0]
+    assert "`exercises.first.checks.FAILING_SEED` is not the same" in result.texts("note")[0]
 
 
 @pytest.mark.usefixtures("slow")

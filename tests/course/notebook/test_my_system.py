@@ -145,6 +145,6 @@ def test_workers_check_the_whole_system(copy: Course, monkeypatch) -> None:
             "from tests.harness.pool import workers_at_once\n"
             "with workers_at_once() as seeds:\n"
             "    result = MySystem('replicated-store', Raft='raft-log').check('adversary')\n"
-            "print(seeds, result.passed, result.notes)"
+            "print(seeds, result.passed, result.texts('note'))"
         )
     assert printed == "[1, 2] True ()\n"

@@ -207,7 +207,7 @@ def test_labs_explain_each_mistake_and_then_accept_a_correct_answer(
     for kind in ("await", "seen", "SEEN"):
         session.run(with_mistake(suite.solution, kind, main))
         result = session.run(call)
-        assert f"`{kind}`" in (result.slip or result.notes[0])
+        assert f"`{kind}`" in (result.slip or result.texts("note")[0])
     for cell in ("class Base(Node): pass", f"class {main}(Base): pass", "class Base(Node): x = 1"):
         session.run(cell)
     with pytest.raises(CourseError, match="still uses the old Base"):

@@ -66,11 +66,11 @@ def test_submit_judges_the_file_and_says_when_it_is_not_saved(
     assert (
         result.score < 10
         and "differs from the cells as you last ran them" in result.slip
-        and not result.notes
+        and not result.texts("note")
     )
     lab.notebook.write_bytes(lab.solved.read_bytes())
     result = session.run("submit('first')")
-    assert (result.score, result.notes) == (
+    assert (result.score, result.texts("note")) == (
         10,
         (f"hand in the file {lab.notebook.relative_to(course.root)}", HAND_IN_NOTICE),
     )
@@ -96,7 +96,7 @@ def test_a_copy_below_the_answer_is_named_until_one_of_them_is_deleted(
             session.run(call)
 
     save(copy)
-    assert "edited or deleted" in session.run("check('first', seeds=1)").unrun_edit
+    assert "edited or deleted" in str(session.run("check('first', seeds=1)").texts("warning"))
     report = repr(session.run("submit('first')"))
     assert "run all cells" in report and "save" not in report.lower()
 
@@ -108,13 +108,13 @@ def test_a_failure_of_a_lower_copy_mentions_the_unused_answer(
     saved_cells = [{"cell_type": "code", "source": source} for source in (answer(course), copy)]
     course.lab("first").notebook.write_text(json.dumps({"cells": saved_cells}))
     session.run(copy)
-    assert "the one in cell 1 was not used" in " ".join(session.run("check('first')").notes)
+    assert "the one in cell 1 was not used" in " ".join(session.run("check('first')").texts("note"))
 
 
 def test_submit_does_not_ask_for_an_untouched_lab(course: Course) -> None:
     with notebook() as untouched:
         result = untouched.run("from labkit.course import submit\nsubmit('first')")
-    assert "earns no points yet" in result.notes[0]
+    assert "earns no points yet" in result.texts("note")[0]
     assert result.next_link is None
     assert result.survived is None
 
@@ -159,7 +159,7 @@ def test_submit_finds_a_renamed_notebook(
 ) -> None:
     (mine := tmp_path / "mine.ipynb").write_bytes(course.lab("first").solved.read_bytes())
     monkeypatch.setenv("JPY_SESSION_NAME", str(mine))
-    assert session.run("submit('first')").notes[0] == f"hand in the file {mine}"
+    assert session.run("submit('first')").texts("note")[0] == f"hand in the file {mine}"
     mine.write_text(json.dumps({"cells": []}))
     with pytest.raises(CourseError, match="contains no solution"):
         session.run("submit('first')")
@@ -219,7 +219,9 @@ def test_check_warns_only_if_two_runs_with_one_seed_differ(
         self.number = {expression}"""
     session.shell.run_cell(answer(course) + members, store_history=True)
     result = session.run("check('first', seeds=1)")
-    assert any("Two runs with the same seed differ" in note for note in result.notes) is warns
+    assert (
+        any("Two runs with the same seed differ" in note for note in result.texts("note")) is warns
+    )
 
 
 def test_check_says_what_an_unknown_interpreter_does_not_simulate(
@@ -229,7 +231,7 @@ def test_check_says_what_an_unknown_interpreter_does_not_simulate(
     monkeypatch.setattr("labkit.engine.stdlib.retyping.is_possible", lambda: False)
     session.shell.run_cell(answer(course), store_history=True)
     result = session.run("check('first', seeds=1)")
-    assert any("A node gets the real `datetime`" in note for note in result.notes)
+    assert any("A node gets the real `datetime`" in note for note in result.texts("note"))
 
 
 def test_check_points_out_an_edit_that_is_saved_but_has_not_run(
@@ -237,7 +239,7 @@ def test_check_points_out_an_edit_that_is_saved_but_has_not_run(
 ) -> None:
     file = tmp_path / "mine.ipynb"
     monkeypatch.setenv("JPY_SESSION_NAME", str(file))
-    assert not session.run("check('first', seeds=1)").unrun_edit
+    assert not session.run("check('first', seeds=1)").texts("warning")
     edited_cell = {"cell_type": "code", "source": answer(course) + "\n    extra = 1"}
     file.write_text(json.dumps({"cells": [edited_cell]}))
     os.utime(file, (time.time() + 60, time.time() + 60))

@@ -129,7 +129,7 @@ def test_submit_finds_what_only_further_runs_show_and_check_then_repeats_it(tmp_
         checked_again = session.run("check('echo', all_parts=True)")
     assert [checked.score, submitted.score, checked_again.score] == [4, 3, 3]
     assert all(UPPER_BOUND_NOTE in shown for shown in checked._repr_mimebundle_().values())
-    assert submitted.score_note == checked_again.score_note == ESTIMATE_NOTE
+    assert submitted.texts("footnote") == checked_again.texts("footnote") == [ESTIMATE_NOTE]
 
 
 UNLOADABLE = {

@@ -69,7 +69,7 @@ def solution(definitions: str, statement: str) -> str:
 @pytest.mark.usefixtures("echo_course", "slow")
 @pytest.mark.parametrize(("definitions", "statement", "name"), STATE)
 def test_check_names_the_variable(definitions: str, statement: str, name: str) -> None:
-    (note,) = echo.checked(solution(definitions, statement), seed=0).notes
+    (note,) = echo.checked(solution(definitions, statement), seed=0).texts("note")
     assert f"outside its nodes: {name}. " in note
 
 
@@ -77,13 +77,13 @@ def test_check_names_the_variable(definitions: str, statement: str, name: str) -
 @pytest.mark.parametrize(("definitions", "statement"), CONSTANTS)
 def test_a_constant_gets_no_warning(definitions: str, statement: str) -> None:
     result = echo.checked(solution(definitions, statement), seed=0)
-    assert (result.notes, result.failed_parts) == ((), [])
+    assert (result.texts("note"), result.failed_parts) == ([], [])
 
 
 @pytest.mark.usefixtures("echo_course")
 def test_all_three_judges_give_the_same_warning(sandbox: Sandbox) -> None:
     text = solution("X = itertools.count()\nY = random.random()", "next(X), Y")
-    (note,) = echo.checked(text, seed=0).notes
+    (note,) = echo.checked(text, seed=0).texts("note")
     assert "`X` and `Y`" in note
     for place in (sandbox, NO_SANDBOX):
         verdict = grade(Job("echo", echo.notebook(text), "secret"), place).verdict

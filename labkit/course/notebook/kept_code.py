@@ -1,0 +1,211 @@
+"""Keeps each program that sets a record in a file of its own, and offers it after a loss of points.
+
+labkit never changes or deletes such a file. What the program has earned is stored with the
+learner's progress instead, because that can fall when the same code is judged again.
+
+A check may leave parts out, so two programs are compared only on parts that were judged.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from labkit.authoring.exercise import Exercise
+from labkit.authoring.labs import load
+from labkit.authoring.parts import Adversary
+from labkit.authoring.result import EarlierCode
+from labkit.catalog import Lab
+from labkit.catalog.course import MY_CODE
+from labkit.course.files.versions import mark_version
+from labkit.course.files.work import short_path, write_atomically
+from labkit.course.notebook import progress, scores
+from labkit.course.program.assembly import Program
+from labkit.course.program.modules import as_script, cells_of_script
+from labkit.course.program.starter import STARTER_FILE
+from labkit.engine.trace.descriptions import join_names
+
+# A note on lost points names this many parts. An exception in the code often costs all of them.
+MAX_NAMED_PARTS = 3
+
+Shares = Mapping[str, float]  # the fraction of its points that each judged part has earned
+
+_HEADER = """\
+# A copy of your code for the lab {lab}. When it was kept, it had {points:g} of {max:g} points.
+# Do not paste the whole file into one cell: each section below replaces one cell of your notebook.
+# labkit never runs, changes or deletes this file."""
+
+
+class KeptCode(progress.Record, frozen=True):
+    """Describes a kept program. `name` is the lab's name, and `key` the program's digest.
+
+    Attributes:
+        file_name: The name of the program's file.
+        shares: The lowest share that the program has earned in each judged part.
+        version: The oldest versions of labkit and of the lab that gave it any of these points.
+        is_deep: Whether `submit` has judged it, with as many runs as the grader.
+        worth: The points that each part is worth. With them, the start page need not load the lab.
+        labels: What the learner calls each part, such as "stage 2".
+    """
+
+    file_name: str
+    shares: dict[str, float]
+    version: str
+    is_deep: bool
+    worth: dict[str, float]
+    labels: dict[str, str]
+
+    @property
+    def points(self) -> float:
+        return _points(self.worth, self.shares)
+
+    def points_in(self, parts: Iterable[str]) -> float:
+        return _points(self.worth, {name: self.shares.get(name, 0) for name in parts})
+
+
+def keep(lab: Lab, program: Program, *, is_deep: bool) -> str:
+    """Keep a program if its recorded scores set a record. If it is kept already, update its record.
+
+    Returns:
+        A note if the same code has earned more before, and otherwise "".
+    """
+    exercise = load(lab.name)
+    own_scores = [score for score in scores.recorded(lab.name) if score.code == program.digest]
+    number = len(list(_folder(lab).glob("kept-*"))) + 1
+    new = KeptCode(
+        file_name=f"kept-{number}-{program.digest[:6]}.py",
+        shares={score.key: score.share for score in own_scores},
+        version=mark_version(lab.name),
+        is_deep=is_deep,
+        worth={part.name: part.points for part in exercise.parts},
+        labels=_labels(exercise),
+        name=lab.name,
+        key=program.digest,
+    )
+    kept_programs = _kept_programs(lab)
+    if old := next((kept for kept in kept_programs if kept.key == new.key), None):
+        progress.save(_updated(old, new))
+        losses = _describe_losses(old, new.shares)
+        reason = "further runs" if old.version == new.version else "newer checks"
+        return f"The same code earned more in {losses} before these {reason}." if losses else ""
+
+    if _sets_record(new, kept_programs):
+        header = _HEADER.format(lab=lab.name, points=new.points, max=exercise.max)
+        file = _folder(lab) / new.file_name
+        with suppress(OSError):  # Without its record, nothing claims that the code is kept.
+            if not file.exists():
+                write_atomically(file, as_script(header, program.whole_cells).encode())
+            progress.save(new)
+    return ""
+
+
+def setback(lab: Lab) -> str:
+    """Say where earlier code has earned more than the code that was judged last, or return ""."""
+    better = _better_code(lab)
+    if better is None:
+        return ""
+    last_scores = scores.of_last_program(lab.name)
+    losses = _describe_losses(better, {score.key: score.share for score in last_scores})
+    caveat = ""
+    if any(score.is_rare or score.version != better.version for score in last_scores):
+        caveat = " It faced other runs, so it may have the same bug."
+    return (
+        f"Your earlier code, with {better.points:g} points, earned more in {losses}.{caveat} "
+        "To get it back, open “Earlier code” in the lab's check."
+    )
+
+
+def earlier_code(lab: Lab) -> tuple[EarlierCode, ...]:
+    """Return what a learner may want to get back: their best kept program, and the starter."""
+    if not progress.is_kept():
+        return ()
+    files = {}
+    if best := _better_code(lab) or max(_kept_programs(lab), key=_rank, default=None):
+        file = _folder(lab) / best.file_name
+        files[f"Your code with {best.points:g} points, from `{short_path(file, lab.root)}`"] = file
+    files["The starter"] = lab.folder / STARTER_FILE
+
+    versions = []
+    for title, file in files.items():
+        with suppress(OSError):
+            script = file.read_text("utf-8", errors="replace")
+            versions.append(EarlierCode(title, cells_of_script(script)))
+    return tuple(versions)
+
+
+def _updated(old: KeptCode, new: KeptCode) -> KeptCode:
+    """Combine the records of two checks of the same program."""
+    shares = old.shares | new.shares
+    if old.version == new.version:
+        # A failure that only `submit` has found still counts when a later check misses it.
+        shares = {name: min(share, old.shares.get(name, 1)) for name, share in shares.items()}
+        is_deep = old.is_deep or new.is_deep
+        return replace(new, file_name=old.file_name, shares=shares, is_deep=is_deep)
+    has_old_points = any(shares.get(name) for name in new.worth if name not in new.shares)
+    version = old.version if has_old_points else new.version
+    return replace(new, file_name=old.file_name, shares=shares, version=version)
+
+
+def _sets_record(new: KeptCode, kept_programs: Iterable[KeptCode]) -> bool:
+    """Return whether a program earns more in its judged parts than any kept one has earned there.
+
+    Points from older checks or from fewer runs may be too high, so they are no obstacle.
+    """
+    rivals = [kept for kept in kept_programs if kept.version == new.version]
+    if new.is_deep:
+        rivals = [kept for kept in rivals if kept.is_deep]
+    return new.points > max((kept.points_in(new.shares) for kept in rivals), default=0)
+
+
+def _better_code(lab: Lab) -> KeptCode | None:
+    """Return the best kept program that beats the last one, in total and in their common parts."""
+    last_scores = scores.of_last_program(lab.name)
+    shares = {score.key: score.share for score in last_scores}
+
+    def is_better(kept: KeptCode) -> bool:
+        common = {name: share for name, share in shares.items() if name in kept.shares}
+        has_more_in_common = kept.points_in(common) > _points(kept.worth, common)
+        return has_more_in_common and kept.points > _points(kept.worth, shares)
+
+    last_code = {score.code for score in last_scores}
+    others = [kept for kept in _kept_programs(lab) if kept.key not in last_code]
+    return max(filter(is_better, others), key=_rank, default=None)
+
+
+def _rank(kept: KeptCode) -> tuple[float, bool, float]:
+    return kept.points, kept.is_deep, kept.time
+
+
+def _describe_losses(kept: KeptCode, shares: Shares) -> str:
+    """Name the parts that earn less than they did with a kept program, or return ""."""
+    losses = [name for name in kept.labels if shares.get(name, 1) < kept.shares.get(name, 0)]
+    labels = list(dict.fromkeys(kept.labels[name] for name in losses))
+    return join_names(labels) if len(labels) <= MAX_NAMED_PARTS else f"{len(losses)} parts"
+
+
+def _folder(lab: Lab) -> Path:
+    """Return the folder of the kept code. Learners who share a course's folder each have one."""
+    return Path(os.environ.get(progress.FOLDER_VARIABLE) or lab.root) / MY_CODE / lab.name
+
+
+def _kept_programs(lab: Lab) -> list[KeptCode]:
+    """Return the records of the kept programs whose files the learner has not deleted."""
+    records = [kept for kept in progress.load_all(KeptCode) if kept.name == lab.name]
+    return [kept for kept in records if (_folder(lab) / kept.file_name).is_file()]
+
+
+def _labels(exercise: Exercise) -> dict[str, str]:
+    labels = {part.name: f"`{part.name}`" for part in exercise.parts}
+    if isinstance(exercise.parts[-1], Adversary):
+        labels[exercise.parts[-1].name] = "the adversary's search"
+    for number, names in enumerate(exercise.stages.values(), start=1):
+        labels |= dict.fromkeys(names, f"stage {number}")
+    return labels
+
+
+def _points(worth: Mapping[str, float], shares: Shares) -> float:
+    return round(sum(worth.get(name, 0) * share for name, share in shares.items()), 2)
