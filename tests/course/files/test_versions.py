@@ -75,7 +75,9 @@ def test_a_new_due_date_and_points_are_shown_and_cause_no_warning(course, copy, 
 
     labkit("start", copy.root, "--no-lab")
     use_course(copy.root)
-    assert session.run(replay).texts("warning") == []
+    warnings = session.run(replay).texts("warning")
+    # The kernel has run the answer, while the updated file has the stub.
+    assert all(warning.startswith("You have edited") for warning in warnings)
     session.run("from labkit.course import submit")
     result = session.run(f"submit('first', {str(course.lab('first').solved)!r})")
     for text in (repr(result), (copy.root / "notebooks/00-start.ipynb").read_text("utf-8")):

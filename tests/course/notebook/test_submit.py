@@ -72,7 +72,7 @@ def test_submit_judges_the_file_and_says_when_it_is_not_saved(
     result = session.run("submit('first')")
     assert (result.score, result.texts("note")) == (
         10,
-        (f"hand in the file {lab.notebook.relative_to(course.root)}", HAND_IN_NOTICE),
+        [f"hand in the file {lab.notebook.relative_to(course.root)}", HAND_IN_NOTICE],
     )
 
 
