@@ -65,7 +65,9 @@ def course(folder: Path) -> Path:
     shutil.copytree(
         COURSE.lab(EXERCISE).folder,
         lab.folder,
-        ignore=shutil.ignore_patterns("*.ipynb", "given.py", "starter.txt", "stages.json"),
+        ignore=shutil.ignore_patterns(
+            "*.ipynb", "given.py", "starter.txt", "examples.txt", "stages.json"
+        ),
     )
     # one run for each scripted part is enough here
     with (lab.folder / "checks.py").open("a") as checks:

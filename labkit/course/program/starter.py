@@ -1,19 +1,21 @@
-"""Tells the code that a lab hands out in its solution cells from the learner's own work.
+"""Tells the code that a lab hands out from the learner's own work.
 
 A stub shows by its gaps that it is unwritten. A starter is a naive program without gaps, so only a
 comparison can show that. The learner's notebook cannot serve for the comparison, because they edit
-it, and therefore a release keeps the starter in a file of its own.
+it, and therefore a release keeps the starter in a file of its own. It does the same with the
+examples, which are the cells that are neither given code nor a part of the answer.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from labkit.catalog import Lab, cells
 from labkit.course.program.definitions import Cell, Import, Statement, statements
 
 STARTER_FILE = "starter.txt"  # not a module, because it runs only after the given code
+EXAMPLES_FILE = "examples.txt"
 # Matches a gap that the learner has not filled: in a function, a list or a string.
 _GAP = re.compile(rf"{cells.COMMENT}\s*({cells.RAISE}|\]|\"\"\")")
 
@@ -62,6 +64,15 @@ class Starter:
             statement for name, statement in _definitions(cell).items() if name in self._names
         }
         return versions if all(statement in self for statement in versions) else set()
+
+
+def examples_in(notebook: Sequence[Cell], lab: Lab, names: Sequence[str]) -> set[Statement]:
+    """Return the statements of a lab's examples, outside the cells that define one of `names`."""
+    file = lab.folder / EXAMPLES_FILE
+    examples = Cell.parse("the examples", file.read_text("utf-8") if file.is_file() else "")
+    trees = {statement.tree for statement in examples.statements}
+    other_cells = [cell for cell in notebook if not any(map(cell.defines, names))]
+    return {each for cell in other_cells for each in cell.statements if each.tree in trees}
 
 
 def _definitions(cell: Cell) -> dict[str, Statement]:

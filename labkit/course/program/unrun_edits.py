@@ -15,7 +15,7 @@ from typing import Any
 from labkit.catalog import CourseError, Lab, cells
 from labkit.course.files import sealed
 from labkit.course.program.assembly import assemble, read_notebook
-from labkit.course.program.definitions import Cell, Definitions, Import, Statement
+from labkit.course.program.definitions import Cell, Definitions, Import, Statement, versions
 from labkit.course.program.kernel import answer_cells
 from labkit.run_times import cell_ids, run_times
 
@@ -104,10 +104,10 @@ def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any],
         return ""
     program, executed = assemble(lab, names, answer_cells(notebook), saved=False)
     _, written = assemble(lab, names, current_cells, saved=True)
-    written_versions = _versions(written.cell_of)
-    graded_versions = _versions(written.select(program.names))
+    written_versions = versions(written.cell_of)
+    graded_versions = versions(written.select(program.names))
 
-    for name, checked in _versions(executed.select(program.names)).items():
+    for name, checked in versions(executed.select(program.names)).items():
         graded = graded_versions.get(name)
         if graded is None or list(checked) == list(graded):
             continue
@@ -119,16 +119,6 @@ def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any],
             )
             return f"{file.name} defines {name} more than once. {explanation}"
     return ""
-
-
-def _versions(statements: Iterable[Statement]) -> dict[str, dict[str, Statement]]:
-    """Return the different definitions of each name, in order and by their trees."""
-    versions: dict[str, dict[str, Statement]] = {}
-    for statement in statements:
-        if statement.replaces and not isinstance(statement.code, Import):
-            for name in sorted(statement.binds):
-                versions.setdefault(name, {})[statement.tree] = statement
-    return versions
 
 
 def _explain_choice(checked: set[Statement], graded: set[Statement], written: Definitions) -> str:
