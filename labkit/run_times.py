@@ -12,6 +12,7 @@ INPUT_HISTORY = "_ih"
 # The notebook's global variable that holds the result of `run_times`.
 _RUN_TIMES = "_labkit_run_times"
 _CELL_IDS = "_labkit_cell_ids"  # and that of `cell_ids`
+_DELETION_TIMES = "_labkit_deletion_times"  # and that of `deletion_times`
 
 
 def run_times(notebook: dict[str, Any]) -> dict[str, float]:
@@ -24,12 +25,17 @@ def run_times(notebook: dict[str, Any]) -> dict[str, float]:
     times: dict[str, float] = {}
     notebook[_RUN_TIMES] = times
     ids = notebook.setdefault(_CELL_IDS, {})
+    deletions = notebook.setdefault(_DELETION_TIMES, {})
 
     def note_new_cells(_: object = None) -> None:
         for number in range(len(times), len(notebook.get(INPUT_HISTORY, ()))):
             times[f"In [{number}]"] = time.time()
 
     def note_id(cell: Any) -> None:
+        request = getattr(notebook["get_ipython"](), "parent_header", None) or {}
+        for deleted_id in request.get("metadata", {}).get("deletedCells", ()):
+            deletions[deleted_id] = time.time()
+        deletions.pop(cell.cell_id, None)  # A cell that is cut and pasted keeps its id.
         if cell.store_history and cell.cell_id:  # The history does not have this cell yet.
             ids[f"In [{len(notebook[INPUT_HISTORY])}]"] = cell.cell_id
 
@@ -43,6 +49,11 @@ def run_times(notebook: dict[str, Any]) -> dict[str, float]:
 def cell_ids(notebook: Mapping[str, Any]) -> Mapping[str, str]:
     """Map the labels of the executed cells to their ids, if the host sends them as Jupyter does."""
     return notebook.get(_CELL_IDS, {})  # type: ignore[no-any-return]
+
+
+def deletion_times(notebook: Mapping[str, Any]) -> Mapping[str, float]:
+    """Map the id of each cell that JupyterLab has reported as deleted to the time of the report."""
+    return notebook.get(_DELETION_TIMES, {})  # type: ignore[no-any-return]
 
 
 def start_recording() -> None:

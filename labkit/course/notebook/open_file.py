@@ -17,7 +17,7 @@ from labkit.catalog import Course, CourseError, Lab, current_course
 from labkit.catalog.course import SOLUTIONS
 from labkit.course.files import sealed
 from labkit.course.files.work import notebooks_in, short_path
-from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook, saved_program
+from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook
 from labkit.course.program.definitions import Cell, statements
 from labkit.course.program.kernel import answer_cells
 from labkit.course.program.unrun_edits import (
@@ -103,17 +103,6 @@ def differs_from_kernel(lab: Lab, saved: Program, notebook: Mapping[str, Any]) -
     """Return whether the answer that the kernel has executed differs from the saved one."""
     executed = _executed_statements(lab, saved.names, notebook)
     return bool(executed) and executed != _normalized_statements(saved)
-
-
-def notes_on_saved_answer(
-    lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], file: Path
-) -> list[str]:
-    """Return the grader's notes on a file's unused cells, if its answer is the executed one."""
-    try:
-        saved = saved_program(lab, names, read_notebook(file.read_bytes()))
-    except (OSError, CourseError):
-        return []
-    return [] if differs_from_kernel(lab, saved, notebook) else saved.notes
 
 
 def has_unsaved_changes(

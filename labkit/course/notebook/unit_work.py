@@ -151,7 +151,8 @@ def _judge_task(
 
     for cell in notebook:
         if cell.error and any(map(cell.defines, task.check.writes)):
-            failures.insert(0, f"The code in {cell.label} does not compile: {cell.error}.")
+            place = cell.describe(notebook)
+            failures.insert(0, f"The code in {place} does not compile: {cell.error}.")
     if not failures:
         return TaskWork(title=name, state="untouched"), None
     return TaskWork(title=name, state="failed", message=failures[0]), next(iter(answers), None)

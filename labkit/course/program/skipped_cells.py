@@ -370,7 +370,4 @@ def _describe(cell: Cell) -> str:
     """Name a cell by what the learner sees of it."""
     if question := _first_argument(cell, "run_prediction"):
         return f"the prediction “{question}”"
-    first_line, *other_lines = cell.source.strip().splitlines()
-    if not other_lines:
-        return f"the cell `{first_line}`"
-    return f"the cell that begins with `{first_line}`"
+    return cell.describe() if "\n" in cell.source.strip() else f"the cell `{cell.first_line}`"

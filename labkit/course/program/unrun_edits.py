@@ -7,7 +7,6 @@ edit is not saved yet. It is certainly newer if the file was written after the c
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -17,10 +16,13 @@ from labkit.course.files import sealed
 from labkit.course.program.assembly import assemble, read_notebook
 from labkit.course.program.definitions import Cell, Definitions, Import, Statement, versions
 from labkit.course.program.kernel import answer_cells
-from labkit.run_times import cell_ids, run_times
+from labkit.run_times import cell_ids, deletion_times, run_times
 
-_HEADING = re.compile(r"^#+ (.+)", re.MULTILINE)
-_CODE_BLOCK = re.compile(r"```.*?```", re.DOTALL)  # whose comments look like headings
+# Jupyter does not tell a kernel that cells were merged, or edited without being run.
+_KEEP_ONE = (
+    "Delete the definition that you do not want, if it is still there. Then save the notebook, and "
+    "run the cell with the other."
+)
 
 
 def reported_notebook_path(notebook: Mapping[str, Any]) -> Path | None:
@@ -99,7 +101,7 @@ def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any],
         A message for the learner, or "" if there is no such name.
     """
     try:
-        current_cells = _current_cells(file, notebook)
+        current_cells, _ = _current_cells(file, notebook)  # A new cell may be anywhere.
     except (OSError, CourseError):
         return ""
     program, executed = assemble(lab, names, answer_cells(notebook), saved=False)
@@ -121,6 +123,41 @@ def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any],
     return ""
 
 
+def find_second_definitions(
+    lab: Lab, names: Sequence[str], notebook: dict[str, Any], file: Path | None
+) -> str:
+    """Detect that a notebook has both the definition of a name that is judged, and another one.
+
+    This takes the arguments of `find_hidden_answer`, and returns a warning for the learner or "".
+    """
+    try:
+        saved_cells, new_cells = _current_cells(file, notebook) if file else ([], [])
+    except (OSError, CourseError):
+        return ""
+    program, executed = assemble(lab, names, answer_cells(notebook), saved=False)
+    _, written = assemble(lab, names, saved_cells + new_cells, saved=False)
+    selected = executed.select(program.names)
+    checked_versions = versions(selected)
+    written_versions = versions(written.cell_of)
+
+    sentences = []
+    for name, unused in written.other_versions(selected):
+        # If the notebook lacks the definition that ran, the learner has merely edited its cell.
+        if used := written_versions[name].get(list(checked_versions[name])[-1]):
+            sentences.append(
+                f"`{name}` is defined more than once: this result is for the one in "
+                f"{_place(used, written)}, not the one in {_place(unused, written)}."
+            )
+    return " ".join([*sentences, _KEEP_ONE]) if sentences else ""
+
+
+def _place(statement: Statement, written: Definitions) -> str:
+    """Say where one of the statements in `_current_cells` is, by what the learner can see."""
+    cell = written.cell_of[statement]
+    cell_name = cell.label or cell.describe(dict.fromkeys(written.cell_of.values()))
+    return f"line {statement.code.lineno} of {cell_name}"
+
+
 def _explain_choice(checked: set[Statement], graded: set[Statement], written: Definitions) -> str:
     """Say where the kernel's and the grader's definitions of a name are, and what to do."""
     if checked - graded and graded - checked:
@@ -137,10 +174,10 @@ def _explain_choice(checked: set[Statement], graded: set[Statement], written: De
         )
 
     lines = ["From top to bottom:"]
-    for statement, cell in written.cell_of.items():
+    for statement in written.cell_of:
         if statement not in listed:
             continue
-        place = f"  Line {statement.code.lineno} of {cell.label}"
+        place = f"  In {_place(statement, written)}"
         if statement in graded:
             lines.append(f"{place}: the grader uses this one.")
         else:
@@ -148,23 +185,46 @@ def _explain_choice(checked: set[Statement], graded: set[Statement], written: De
     return "\n".join([*lines, advice])
 
 
-def _current_cells(file: Path, notebook: dict[str, Any]) -> list[Cell]:
-    """Return a file's code cells with the edits that have run since it was saved.
+def _current_cells(file: Path, notebook: dict[str, Any]) -> tuple[list[Cell], list[Cell]]:
+    """Return a notebook's code cells, with the changes that the kernel has seen since its saving.
 
-    Their labels include the heading above them, because Jupyter shows no number beside a cell that
-    has not run.
+    A cell's label is that of its latest run, which Jupyter shows beside it, or else "".
+
+    Returns:
+        The cells that the file has, in order, and those that have been added.
     """
     ids = cell_ids(notebook)
-    newer_sources = {ids.get(cell.label): cell.source for cell in run_since_saving(file, notebook)}
-    current_cells = []
-    section = ""
-    for number, cell in enumerate(read_notebook(file.read_bytes())["cells"], 1):
-        source = newer_sources.get(str(cell.get("id")), cells.source_of(cell))
+    labels = {cell_id: label for label, cell_id in ids.items()}
+    saved_ids = []
+    sources = {}
+    for index, cell in enumerate(read_notebook(file.read_bytes())["cells"]):
         if cell.get("cell_type") == "code" or cells.role(cell) == "solution":
-            current_cells.append(Cell.parse(f"cell {number}{section}", source))
-        elif headings := _HEADING.findall(_CODE_BLOCK.sub("", source)):
-            section = f", under the heading “{headings[-1]}”"
-    return current_cells
+            saved_ids.append(str(cell.get("id", f"cell {index}")))
+            sources[saved_ids[-1]] = cells.source_of(cell)
+
+    # Some hosts send no ids, and VS Code sends others than those in the file.
+    has_saved_ids = not labels.keys().isdisjoint(saved_ids)
+    for run in run_since_saving(file, notebook):
+        if has_saved_ids and (run_id := ids.get(run.label)):
+            if run_id not in sources:
+                sources |= {old: "" for old in sources if _may_be_split(sources[old], run)}
+            sources[run_id] = run.source
+    saved_at = file.stat().st_mtime
+    sources |= {old: "" for old, time in deletion_times(notebook).items() if time >= saved_at}
+
+    current = {key: Cell.parse(labels.get(key, ""), source) for key, source in sources.items()}
+    return [current.pop(key) for key in dict.fromkeys(saved_ids)], list(current.values())
+
+
+def _may_be_split(old_source: str, new_cell: Cell) -> bool:
+    """Return whether a new cell defines an old cell's first name, and not what it ends with.
+
+    JupyterLab moves the upper part of a split cell into a new one, without telling the kernel.
+    """
+    old_statements = Cell.parse("", old_source).statements
+    names = [each.binds for each in old_statements if not isinstance(each.code, Import)]
+    names_in_first = next(filter(None, names), set())
+    return bool(names_in_first & new_cell.defined_names) and not names[-1] & new_cell.defined_names
 
 
 def run_since_saving(file: Path, notebook: dict[str, Any]) -> list[Cell]:

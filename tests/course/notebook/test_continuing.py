@@ -81,7 +81,7 @@ def test_the_copy_with_work_that_was_saved_last_is_continued(source, session, ca
 @pytest.mark.usefixtures("slow")
 def test_a_saved_cell_that_does_not_compile_is_named(source, session) -> None:
     save_answer(source.lab("first").notebook, "class Replica(Node)\n    pass")
-    with pytest.raises(LabkitError, match=r"first.ipynb, cell \d+ does not compile"):
+    with pytest.raises(LabkitError, match=r"first.ipynb, .*`class Replica.* does not compile"):
         session.run(CONTINUE)
 
 

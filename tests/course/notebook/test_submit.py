@@ -92,7 +92,9 @@ def test_a_copy_below_the_answer_is_named_until_one_of_them_is_deleted(
     copy = answer(course) + "\n    extra = 1"
     save(answer(course), copy)
     for call in ("check('first')", "submit('first')"):
-        with pytest.raises(CourseError, match=rf"(?s){name} defines.*cell 1: you ran.*cell 2: the"):
+        with pytest.raises(
+            CourseError, match=rf"(?s){name} defines.*1 of .*: you ran.*2 of .*: the"
+        ):
             session.run(call)
 
     save(copy)
@@ -101,14 +103,19 @@ def test_a_copy_below_the_answer_is_named_until_one_of_them_is_deleted(
     assert "run all cells" in report and "save" not in report.lower()
 
 
-def test_a_failure_of_a_lower_copy_mentions_the_unused_answer(
-    course: Course, session: Notebook
+@pytest.mark.parametrize("passes", [True, False])
+def test_check_warns_of_an_unused_definition_whether_or_not_it_passes(
+    course: Course, session: Notebook, passes: bool
 ) -> None:
-    copy = "class Replica(Node): pass"
+    copy = answer(course) + "\n    extra = 1" if passes else "class Replica(Node): pass"
     saved_cells = [{"cell_type": "code", "source": source} for source in (answer(course), copy)]
     course.lab("first").notebook.write_text(json.dumps({"cells": saved_cells}))
     session.run(copy)
-    assert "the one in cell 1 was not used" in " ".join(session.run("check('first')").notes)
+    for _ in range(2):
+        result = session.run("check('first')")
+        assert result.passed == passes
+        assert "`Replica` is defined more than once" in repr(result)
+        assert "run its cell first" not in repr(result)
 
 
 def test_submit_does_not_ask_for_an_untouched_lab(course: Course) -> None:

@@ -213,7 +213,10 @@ def test_an_undone_edit_of_a_given_message_is_ignored() -> None:
 
 @pytest.mark.parametrize(
     ("other", "note"),
-    [(GOOD.replace("1", "2"), "more than once"), ("class Bully(:", "cell 1 does not compile")],
+    [
+        (GOOD.replace("1", "2"), "more than once"),
+        ("class Bully(:", "`class Bully(:` does not compile"),
+    ],
 )
 def test_another_version_of_the_answer_is_noted(other: str, note: str) -> None:
     assembled = program(other, GOOD)
@@ -224,8 +227,15 @@ def test_a_constant_that_an_experiment_overrides_is_noted() -> None:
     assembled = program("N = 1", uses("N"), "N = 100\n" + TRIAL)
     assert (
         assembled.ambiguous
-        and "N is defined more than once; the one in cell 1" in assembled.notes[0]
+        and "N is defined more than once; the one in line 1 of the cell that begins with `N = 1`"
+        in assembled.notes[0]
     )
+
+
+def test_a_note_tells_cells_with_the_same_long_first_line_apart() -> None:
+    comment = f"# {'long ' * 1000}\n"
+    (note,) = program(comment + GOOD.replace("1", "2"), comment + GOOD).notes
+    assert "number 1 of the 2" in note and len(note) < 250
 
 
 def test_an_import_of_a_file_beside_the_notebook_is_refused() -> None:

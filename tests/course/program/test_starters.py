@@ -110,7 +110,7 @@ def test_check_judges_a_starter_only_if_the_grader_would(lab: Lab, session: Note
     session.run(ANSWER)
     assert not complaint()
     session.run(STARTER)
-    assert "cell 1: the grader uses this one" in complaint()
+    assert "(number 1 of the 2 that begin so): the grader uses this one" in complaint()
 
     # The same history results if the learner undoes their edits, whether or not they then save.
     for saved_source in (ANSWER, STARTER):
