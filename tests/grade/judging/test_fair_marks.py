@@ -9,7 +9,6 @@ import pytest
 from labkit.authoring import Adversary, Exercise, Part, Rule, SystemModel, Violation
 from labkit.authoring.exercise import builder
 from labkit.authoring.labs import load
-from labkit.authoring.measure import Measure
 from labkit.authoring.seeds import seeds_from
 from labkit.catalog import current_course
 from labkit.course.notebook.checking import ESTIMATE_NOTE, UPPER_BOUND_NOTE
@@ -49,6 +48,7 @@ def with_small_part(**changes):
     [
         ("safety", ["Server"], 0),
         ("liveness", ["Server", "Given"], 0),
+        ("limit", ["Server"], 0),
         ("cost", ["Server"], 2),
         ("safety", ["Traitor"], 2),
         ("safety", ["Traitor", "Server"], 2),
@@ -81,30 +81,6 @@ def test_a_failure_in_either_kind_of_scripted_run_loses_the_part(tmp_path, monke
         secret = run(exercise, echo.wrong("n > 1000")).result.parts[0]
         assert secret.points == 0
         assert secret.seed in seeds_from("secret", "strict/small", range(2))
-
-
-@pytest.mark.usefixtures("sandbox")
-@pytest.mark.parametrize("values", [[2, 2, 1, 1], [1, 1, 2, 2]])
-def test_the_worse_of_the_standard_and_the_secret_measurements_counts(values):
-    measurements = iter(values)
-    measure = Measure("Cost", "units", lambda trace: next(measurements), full=1, none=4)
-    (part,) = run(with_small_part(measure=measure), echo.SOLUTION).result.parts
-    assert (part.points, part.is_standard) == (1.5, values[0] == 2)
-
-
-@pytest.mark.usefixtures("sandbox")
-def test_points_that_only_the_standard_runs_lose_are_found_by_the_search(tmp_path, monkeypatch):
-    checks = echo.CHECKS.replace("seed % 2", "seed") + (
-        "from dataclasses import replace\n"
-        "Measure = __import__('labkit').authoring.Measure\n"
-        "cost = Measure('Cost', 'units', lambda trace: 1 + (trace.seed == 0), full=1, none=4)\n"
-        "measured = replace(exercise.parts[0], name='measured', runs=1, measure=cost)\n"
-        "exercise = replace(exercise, parts=(measured, *exercise.parts))\n"
-    )
-    monkeypatch.setattr(echo, "CHECKS", checks)
-    echo.course(tmp_path)
-    verdict, _ = echo.graded(echo.wrong("n == 1"))
-    assert [part.points for part in verdict.parts] == [1.5, 0, 0]
 
 
 @pytest.mark.usefixtures("sandbox")

@@ -5,7 +5,7 @@ from contextlib import nullcontext
 import pytest
 
 from labkit import Node
-from labkit.authoring import Adversary, Exercise, Measure, Part, Rule, SystemModel, Violation
+from labkit.authoring import Adversary, Exercise, Part, Rule, SystemModel, Violation
 from labkit.authoring.exercise import builder
 from labkit.authoring.seeds import seeds_from
 from labkit.errors import BudgetExceeded
@@ -49,20 +49,12 @@ def test_a_failure_in_any_run_of_the_search_loses_the_adversarys_points(seed):
     assert (result.points, result.seed) == (0, seed)
 
 
-@pytest.mark.parametrize(
-    "answer_for_seed_0",
-    [
-        Searched(failed=False, events=1),
-        Searched(failed=False, events=1, undecided=True, measurement=1),
-    ],
-    ids=["no measurement", "undecided"],
-)
-def test_a_standard_run_that_the_search_leaves_open_is_made_strictly(answer_for_seed_0):
-    cost = Measure("Cost", "units", lambda trace: 7 if trace.seed == 0 else 1, full=1, none=4)
-    part = Part("cheap", "Cheap", 1, idle, (), size=1, runs=2, measure=cost)
-    answers = [answer_for_seed_0, Searched(failed=False, events=1, measurement=1)]
-    result, _ = judged((part, adversary()), answers.__getitem__)
-    assert result.points == 0
+def test_a_standard_run_that_the_search_leaves_undecided_is_made_strictly():
+    part = Part("first", "First", 1, idle, adversary(failing_seed=0).rules, size=1, runs=2)
+    result, _ = judged(
+        (part, adversary()), lambda seed: Searched(failed=False, events=1, undecided=seed == 0)
+    )
+    assert (result.points, result.seed) == (0, 0)
 
 
 def exhausted(status):
