@@ -6,11 +6,16 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from labkit.authoring.exercise import ADVERSARY_HEADING, Exercise
+from labkit.check.runs.invariants import NO_EXCEPTIONS
 from labkit.grade.grades import Grade, PartGrade
+from labkit.shared_memory.graph import NO_ERRORS
 
 # Where a student can be, besides a stage.
 UNTOUCHED = "Starter unchanged"
+RAISES = "Exceptions in most parts"
 FINISHED = "Finished"
+# The grades at these places do not show how far their authors have come.
+APART = (UNTOUCHED, RAISES)
 
 
 def headings_by_part(exercise: Exercise) -> dict[str, str]:
@@ -32,10 +37,7 @@ class StageGrade:
 
     @property
     def passed(self) -> bool:
-        """Whether all its parts pass.
-
-        A cost counts against the stage that pays for it, whichever part's run has exceeded it.
-        """
+        """Whether all its parts pass."""
         return all(part.passed for part in self.parts)
 
     @property
@@ -53,8 +55,23 @@ def stages_of(verdict: Grade) -> list[StageGrade]:
     ]
 
 
+def fails_by_exceptions(verdict: Grade) -> bool:
+    """Return whether no part passes, and an exception has ended most of those that were run.
+
+    Most are enough, because a run may violate a rule before it reaches the faulty line.
+    """
+    parts = [part for part in verdict.parts if part.status != "skipped"]
+    rules = [part.cause[0] for part in parts if part.cause]
+    exception_count = sum(rule in (NO_EXCEPTIONS, NO_ERRORS) for rule in rules)
+    return exception_count > len(parts) / 2 and not any(part.passed for part in parts)
+
+
 def stop_of(verdict: Grade) -> str:
-    """Return the heading of the first stage that does not pass, `UNTOUCHED` or `FINISHED`.
+    """Return the heading of the stage where a student has stopped, one of `APART`, or `FINISHED`.
+
+    That stage is the one after the last stage that passes. A stage rarely passes before its task is
+    done, so the student has moved on from any earlier one that misses a cost, or that a later edit
+    has broken. Such an earlier stage counts only if no later one fails.
 
     The result is "" if the lab has no stages, and also for a grade without a score, because a part
     that could not be judged is not the student's fault.
@@ -64,7 +81,11 @@ def stop_of(verdict: Grade) -> str:
         return ""
     if verdict.is_untouched:
         return UNTOUCHED
-    return next((stage.heading for stage in stages if not stage.passed), FINISHED)
+    if fails_by_exceptions(verdict):
+        return RAISES
+    stages_done = max((number for number, stage in enumerate(stages, 1) if stage.passed), default=0)
+    candidates = [*stages[stages_done:], *stages[:stages_done]]
+    return next((stage.heading for stage in candidates if stage.failed), FINISHED)
 
 
 def count_stops(verdicts: Sequence[Grade]) -> dict[str, int]:
@@ -73,4 +94,4 @@ def count_stops(verdicts: Sequence[Grade]) -> dict[str, int]:
     if not headings:
         return {}
     counts = Counter(map(stop_of, verdicts))
-    return {stop: counts[stop] for stop in (UNTOUCHED, *headings, FINISHED)}
+    return {stop: counts[stop] for stop in (*APART, *headings, FINISHED)}

@@ -7,7 +7,6 @@ from pathlib import Path
 
 from labkit.authoring.labs import load
 from labkit.catalog import Course, Lab
-from labkit.check.runs.invariants import NO_EXCEPTIONS
 from labkit.grade.grades import (
     GRADED,
     INFRASTRUCTURE,
@@ -25,11 +24,10 @@ from labkit.grade.grades import (
 from labkit.grade.results.files import file_name
 from labkit.grade.results.store import ResultStore, read_result
 from labkit.grade.review import similarity
-from labkit.grade.stages import stop_of
+from labkit.grade.stages import fails_by_exceptions, stop_of
 from labkit.grade.submissions.collect import Collection
 from labkit.grade.submissions.roster import Roster
 from labkit.grade.submissions.sheets import number
-from labkit.shared_memory.graph import NO_ERRORS
 
 FEEDBACK = "feedback"  # the folder of the students' pages
 REVIEW_ADVICE = (
@@ -126,7 +124,7 @@ class Mark:
             reasons.append(prefix + verdict.message)
         if verdict.status == NEEDS_REVIEW:
             reasons.append(REVIEW_ADVICE)
-        if verdict.score is not None and _fails_by_exceptions(verdict):
+        if verdict.score is not None and fails_by_exceptions(verdict):
             reasons.append(
                 "no part passes, and the program raises an exception in most or all of them, so "
                 "one slip may have cost all its points. The feedback page shows the error"
@@ -149,17 +147,6 @@ class Mark:
         if others := self.submission.others:
             reasons.append(f"{self.submission.file} counts, and not {' or '.join(others)}")
         return reasons
-
-
-def _fails_by_exceptions(verdict: Grade) -> bool:
-    """Return whether no part passes, and an exception has ended most of those that were run.
-
-    Most are enough, because a run may violate a rule before it reaches the faulty line.
-    """
-    parts = [part for part in verdict.parts if part.status != "skipped"]
-    rules = [part.cause[0] for part in parts if part.cause]
-    exception_count = sum(rule in (NO_EXCEPTIONS, NO_ERRORS) for rule in rules)
-    return exception_count > len(parts) / 2 and not any(part.passed for part in parts)
 
 
 def marks_of(

@@ -21,7 +21,7 @@ from labkit.grade.grades import PartGrade
 from labkit.grade.results.anonymous import anonymous_run
 from labkit.grade.results.marks import Mark
 from labkit.grade.results.pages import render, titles_of_tasks
-from labkit.grade.stages import FINISHED, UNTOUCHED, count_stops
+from labkit.grade.stages import APART, FINISHED, count_stops
 from labkit.view import Replay
 
 # With fewer hand-ins behind a figure, the class could tell whose they are.
@@ -150,7 +150,7 @@ def _polls(works: Sequence[UnitWork]) -> list[Poll]:
 
 def _hardest_stages(stops: Mapping[str, int]) -> list[str]:
     """Return the stages at which the most students have stopped. There are several in a tie."""
-    counts = {stop: count for stop, count in stops.items() if stop not in (UNTOUCHED, FINISHED)}
+    counts = {stop: count for stop, count in stops.items() if stop not in (*APART, FINISHED)}
     return [stage for stage, count in counts.items() if 0 < count == max(counts.values())]
 
 
