@@ -14,7 +14,7 @@ CONTENTS = (
     "exercises/**/*",
     "solutions/**/*",
 )
-OMITTED = {"mutants", "cheats", "stages", "passed", "__pycache__"}
+OMITTED = {"mutants", "cheats", "stages", "__pycache__"}
 
 
 class StockCourse(BuildHookInterface):

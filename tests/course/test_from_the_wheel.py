@@ -63,9 +63,7 @@ def test_the_wheel_carries_the_solved_course_without_mutants_or_cheats(
 ) -> None:
     stock = {name.removeprefix("labkit/stock/") for name in wheel.namelist() if "/stock/" in name}
     assert {entry.solved.relative_to(REPOSITORY).as_posix() for entry in COURSE.entries} <= stock
-    assert not [
-        name for name in stock if {"mutants", "cheats", "passed", "course.key"} & {*name.split("/")}
-    ]
+    assert not [name for name in stock if {"mutants", "cheats", "course.key"} & {*name.split("/")}]
 
 
 def test_the_code_in_the_tutorial_matches_the_template() -> None:

@@ -10,7 +10,8 @@ from labkit import Cluster, Message, Node, on
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
 from labkit.catalog import Unit
 from labkit.catalog.importer import import_file
-from labkit.course.notebook import unit_work
+from labkit.course.notebook import progress, unit_work
+from labkit.course.notebook.attacks import SavedAttack
 from labkit.course.notebook.challenges import locate_challenge
 
 
@@ -18,6 +19,12 @@ def find_challenge(name: str) -> Challenge:
     """The current course's challenge with this name."""
     _, challenge = locate_challenge(name)
     return challenge
+
+
+def record_win(challenge: str, goal: str) -> None:
+    """Store a win without any moves in the learner's progress."""
+    attack = SavedAttack(values={}, moves=(), won_at=0.0)
+    progress.save(progress.ReachedGoal(attack, name=challenge, key=goal))
 
 
 def finder(unit: Unit) -> Callable[[str], Any]:

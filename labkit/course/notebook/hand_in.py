@@ -19,14 +19,7 @@ from labkit.course.files.manifest import encode_notebook
 from labkit.course.files.work import short_path, write_atomically
 from labkit.course.notebook import progress
 from labkit.course.notebook.open_file import added_notebooks
-from labkit.course.notebook.progress import (
-    Answer,
-    Choice,
-    FirstVote,
-    PassedStep,
-    ReachedGoal,
-    TriedChallenge,
-)
+from labkit.course.notebook.progress import FirstVote, PassedStep, TriedChallenge
 from labkit.course.notebook.unit_work import Participation, UnitWork, judge_unit, run_task
 from labkit.course.program.assembly import read_notebook
 from labkit.course.program.definitions import Cell
@@ -146,14 +139,10 @@ def submit_units(course: Course, assignment: UnitAssignment, other_file: Path | 
 
 
 def _participation() -> Participation:
-    # Earlier versions of labkit recorded only the latest answers, and the goals that were won.
-    votes = {
-        answer.name: Choice(given=answer.given, options=answer.key.splitlines(), answer="")
-        for answer in progress.load_all(Answer)
-    }
-    votes |= {vote.name: vote.choice for vote in progress.load_all(FirstVote)}
-    tried = [*progress.load_all(TriedChallenge), *progress.load_all(ReachedGoal)]
-    return Participation(votes, [record.name for record in tried])
+    return Participation(
+        votes={vote.name: vote.choice for vote in progress.load_all(FirstVote)},
+        challenges=[record.name for record in progress.load_all(TriedChallenge)],
+    )
 
 
 def _limited_to(participation: Participation, works: Sequence[UnitWork]) -> Participation:

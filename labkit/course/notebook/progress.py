@@ -62,7 +62,7 @@ class PassedStep(Record, frozen=True):
 class ReachedGoal(Record, frozen=True):
     """Records that the learner has reached a goal. `name` is its challenge, and `key` its text."""
 
-    attack: SavedAttack | None = None  # the latest win; earlier versions of labkit kept none
+    attack: SavedAttack  # the latest win
 
 
 class BrokenFix(Record, frozen=True):

@@ -129,8 +129,6 @@ class Rematch:
             return max(results, key=lambda result: (result.still_works, result.attempt is not None))
 
         advice = f"Reach this goal above, and run this cell again: “{self._goal.text}”"
-        if progress.load(progress.ReachedGoal, self.challenge.name, self._goal.text):
-            advice = f"The moves of your earlier win were not kept. {advice}"
         return Replayed(kind="nothing", headline="You have no attack to replay yet", reason=advice)
 
     def _own_attacks(self) -> Iterator[SavedAttack]:
@@ -139,7 +137,7 @@ class Rematch:
             yield broken_fix.attack
         for goal in self._original.goals:
             win = progress.load(progress.ReachedGoal, self.challenge.name, goal.text)
-            if win is None or win.attack is None:
+            if win is None:
                 continue
             if goal is self._goal or self._breaks_faulty_code(win.attack):
                 yield win.attack

@@ -10,24 +10,21 @@ from labkit.catalog import Course, read_course, stock_folder
 from labkit.catalog.stock import has_stock_course
 from labkit.engine.trace.descriptions import join_names
 
-NO_STOCK = "none"  # `stock` in a course that began empty, whatever it calls its own labs
-
 
 def outdated_labs_warning(course: Course) -> str:
     """Return a warning if the course's stock units or labs are not this labkit's, or else "".
 
     This loads no lab, because an old one may import what labkit no longer has.
     """
-    if course.stock in (labkit.__version__, NO_STOCK) or not has_stock_course():
+    if course.stock in ("", labkit.__version__) or not has_stock_course():
         return ""
     stock_packages = {entry.package for entry in read_course(stock_folder()).entries}
     names = [entry.name for entry in course.entries if entry.package in stock_packages]
     if not names:
         return ""
-    origin = f"labkit {course.stock}" if course.stock else "an earlier labkit"
     return (
         f"this is labkit {labkit.__version__}, but the course's copy of {join_names(names)} is "
-        f"from {origin}. Its checks may differ from this version's, and may not load. See “An "
-        f"upgrade of labkit” in {stock_folder() / 'docs' / 'instructor-guide.md'}. To keep the "
-        f'copy as it is, write stock = "{labkit.__version__}" at the top of {course.file}.'
+        f"from labkit {course.stock}. Its checks may differ from this version's, and may not load. "
+        f"See “An upgrade of labkit” in {stock_folder() / 'docs' / 'instructor-guide.md'}. To keep "
+        f'the copy as it is, write stock = "{labkit.__version__}" at the top of {course.file}.'
     )

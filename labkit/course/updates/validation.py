@@ -7,7 +7,7 @@ from pathlib import Path, PurePosixPath
 
 import labkit
 from labkit.catalog import CourseError, read_course
-from labkit.catalog.course import FILE, HIDDEN_SOLUTIONS, MY_CODE, PASSED
+from labkit.catalog.course import FILE, HIDDEN_SOLUTIONS, MY_CODE
 from labkit.course.files.generated import Files
 from labkit.course.files.manifest import MANIFEST, ORIGINALS, Manifest, decode_manifest, digest
 from labkit.course.files.work import BACKUPS
@@ -24,7 +24,7 @@ MAX_PATH_LENGTH = 200  # Windows allows 260 characters, including the student's 
 _UNPORTABLE_NAME = re.compile(
     r'[\\:*?"<>|]|[. ]$|~\d|^(con|conin\$|conout\$|prn|aux|nul|com\d|lpt\d) *(\.|$)', re.IGNORECASE
 )
-_STUDENTS_FOLDERS = (f"{BACKUPS}/", f"{MY_CODE}/", f"exercises/{PASSED}/")
+_STUDENTS_FOLDERS = (f"{BACKUPS}/", f"{MY_CODE}/")
 # Other hidden files may hold progress, Git's hooks, or settings that make an editor run commands.
 _HARMLESS_HIDDEN_FILES = (".gitignore", ".gitattributes")
 # Python and JupyterLab load code from these folders, and from files with these suffixes.

@@ -21,6 +21,7 @@ from tests.harness.challenges import (
     counts,
     drop_one,
     find_challenge,
+    record_win,
     with_goal,
 )
 
@@ -344,7 +345,7 @@ def test_a_request_about_a_replaced_run_is_ignored():
 @pytest.mark.usefixtures("slow")
 def test_the_start_page_shows_a_goal_that_was_won():
     assert "★ any goal" not in overview().text
-    progress.save(progress.ReachedGoal(name="stop the rumour", key="any goal"))
+    record_win("stop the rumour", "any goal")
     assert "★ any goal" in overview().text
     reset_progress(1)
     assert reached_goals() == []
@@ -359,7 +360,7 @@ def test_outside_a_notebook_a_challenge_prints_its_goals(capsys):
 
 
 def test_a_challenge_that_is_opened_again_offers_a_goal_that_is_not_won():
-    progress.save(progress.ReachedGoal(name=COUNTING.name, key=COUNTING.goals[0].text))
+    record_win(COUNTING.name, COUNTING.goals[0].text)
     game = Game(COUNTING)
     game.skip_reached_goals()
     assert game.attempt.goal_index == 1

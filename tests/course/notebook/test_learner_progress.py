@@ -12,10 +12,10 @@ import pytest
 from labkit.catalog import Course, CourseError, use_course
 from labkit.course import load, overview, reset_progress
 from labkit.course.notebook import progress
-from labkit.course.notebook.progress import Answer, PartScore, PassedStep, ReachedGoal
+from labkit.course.notebook.progress import Answer, PartScore, PassedStep
 from labkit.course.publish.start_page import show_progress
 from labkit.course.publish.text import START
-from tests.harness.challenges import find_challenge
+from tests.harness.challenges import find_challenge, record_win
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE
 
@@ -109,7 +109,7 @@ def test_overview_suggests_the_first_incomplete_entry_from_the_latest_work_on() 
 def test_overview_shows_every_won_goal_and_the_parts_of_the_course() -> None:
     goals = [goal.text for goal in find_challenge("two leaders").goals[:2]]
     for goal in goals:
-        progress.save(ReachedGoal(name="two leaders", key=goal))
+        record_win("two leaders", goal)
     html = unescape(overview().html)
     assert "★ 2 goals won" in html and all(f"★ {goal}" in html for goal in goals)
     assert html.count("</section>") == len({unit.part for unit in COURSE.units}) == 8
@@ -186,12 +186,13 @@ def test_resetting_an_unknown_unit_is_an_error() -> None:
         reset_progress(77)
 
 
-def test_a_record_of_an_unknown_kind_does_not_affect_the_others(
+def test_a_record_of_an_unknown_kind_or_form_does_not_affect_the_others(
     course: Course, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(progress.FOLDER_VARIABLE, str(tmp_path))
     progress.save(PartScore(1.0, name="first", key="adversary"))
     page = overview().html
     (tmp_path / "Retired-0123456789abcdef.json").write_text('{"name": "first", "seed": "a"}')
+    (tmp_path / "ReachedGoal-0123456789abcdef.json").write_text('{"name": "first", "key": "a"}')
     assert overview().html == page
     assert [score.share for score in progress.load_all(PartScore)] == [1.0]

@@ -126,13 +126,6 @@ def test_a_win_by_faults_that_the_task_rules_out_is_not_replayed():
 
 
 @pytest.mark.usefixtures("slow")
-def test_a_win_that_was_stored_without_its_moves_is_acknowledged():
-    progress.save(progress.ReachedGoal(name="pay twice", key=cafe().attempt.goal.text))
-    card = judge(UNIT, "once")
-    assert passes(card) and "your earlier win were not kept" in card.html
-
-
-@pytest.mark.usefixtures("slow")
 def test_a_replay_that_runs_away_is_cut_short():
     win()
     busy = HANDLER.format("while True: await self.sleep(1e-9)")

@@ -31,7 +31,6 @@ LAB = '[[labs]]\nname = "a"\n'
         ("late_share = 0.8", "unknown key 'late_share'"),
         ("[[labs]]", "lab 1: missing required field `name`. Add it"),
         (LAB + 'unit = "b"', "belongs to the unit 'b', which is not listed"),
-        (LAB.replace('"a"', '"passed"'), "a lab cannot be called 'passed'"),
         ('[labs]\nname = "a"', "expected `array`, got `object` for `labs`"),
         (LAB + LAB, "the lab 'a' is listed twice"),
         (LAB + 'builds_on = ["a"]', "builds on 'a', which is not listed before it"),

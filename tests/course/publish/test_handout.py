@@ -107,7 +107,7 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
     for name in (
         "first-Copy1.ipynb",
         ".ipynb_checkpoints/first.ipynb",
-        "../passed/first.py",
+        "../unlisted/answer.py",
         "../../my-code/first.py",
     ):
         (lab.folder / name).parent.mkdir(exist_ok=True)

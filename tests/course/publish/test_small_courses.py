@@ -53,21 +53,16 @@ def test_a_lab_alone_needs_only_a_few_lines() -> None:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(
-    ("record", "origin"), [('stock = "0.12.0"', "labkit 0.12.0"), ("", "an earlier labkit")]
-)
-def test_outdated_stock_labs_are_named_before_they_fail_to_load(
-    record: str, origin: str, tmp_path: Path
-) -> None:
+def test_outdated_stock_labs_are_named_before_they_fail_to_load(tmp_path: Path) -> None:
     course = new_course(tmp_path / "course", COURSE.root, labs=["quorum-store"])
     assert "Warning" not in labkit("release").output
 
-    replace_in(course.file, f'stock = "{COURSE.stock}"', record)
+    replace_in(course.file, f'stock = "{COURSE.stock}"', 'stock = "0.0.1"')
     (course.lab("quorum-store").folder / "checks.py").write_text("from labkit import earlier")
     use_course(course.root.rename(tmp_path / "old"))  # This process has loaded the intact checks.
     assert "ImportError" in labkit("release").output
     for command in (["release"], ["grade", tmp_path], ["export", "gradescope", "quorum-store"]):
-        assert f"copy of quorum-store is from {origin}." in labkit(*command).output
+        assert "copy of quorum-store is from labkit 0.0.1." in labkit(*command).output
 
 
 def test_what_a_lab_builds_on_comes_first_and_is_not_released() -> None:

@@ -88,7 +88,7 @@ def test_a_wrapping_folder_and_an_archivers_files_are_ignored(source: str, folde
 HOSTILE_PATHS = r"""
 ../outside docs/../../outside /outside C:outside ..\outside docs/a:stream docs/NUL.txt GIT~1/config
 .git/hooks/post-commit docs/.git/config .progress/a.json .labkit/state.json .labkit-release.json
-.vscode/tasks.json Backups/a backups./a exercises/passed/rpc.py COURSE.toml Exercises/a
+.vscode/tasks.json Backups/a backups./a COURSE.toml Exercises/a
 my-code/rpc.py .vscode/settings.json
 course.toml/a jupyter_server_config.py jupyter_lab_config.json sitecustomize.py labkit/__init__.py
 json.py socks.py labkit.bat notebooks/runpy.py exercises/rpc/ipykernel_launcher.py
