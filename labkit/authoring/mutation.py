@@ -225,12 +225,18 @@ class MutationSuite:
 
         Args:
             program: The program.
-            first: The first of the consecutive seeds that each part uses.
+            first: The first of the consecutive seeds with which each part looks for bugs. Costs are
+                judged in the standard runs in any case, as the grader does.
             likely: The parts that the program is likely to fail. They are tried first.
         """
         judge = self.exercise.judge(self.build(program), shrinking=0)
         parts = sorted(self.exercise.parts, key=lambda part: part.name not in likely)
-        return all(part.judge(judge, range(first, first + part.runs)).passed for part in parts)
+        for part in parts:
+            if not part.judge(judge, range(first, first + part.runs)).passed:
+                return False
+            if first > 0 and part.has_costs and part.judge(judge, range(part.runs)).misses_cost:
+                return False
+        return True
 
     def _execute(self, source: str, namespace: dict[str, Any]) -> dict[str, Any]:
         """Run source code in a namespace, and return that namespace."""

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from labkit.authoring.measure import Measure
 from labkit.authoring.mutation import MutationSuite
-from labkit.authoring.parts import Adversary, Build, ModelCheckedPart, Part
+from labkit.authoring.parts import Adversary, Build, ModelCheckedPart, Part, copy_part
 from labkit.explore.runs.experiment import Run
 from labkit.explore.scenarios.draws import TURN_PERIOD
 from labkit.explore.scenarios.system_model import SystemModel
@@ -78,7 +78,10 @@ def outcomes(
 def simulate(
     part: Part, build: Build, seeds: range, depth: float, model: SystemModel | None = None
 ) -> SoakResult:
-    """Run a correct program in one part.
+    """Run a correct program in one part, and judge its costs in every run.
+
+    A grade counts costs only in the standard runs. But those runs differ from one correct program
+    to the next, so a target that the reference misses with some seed is too tight.
 
     Args:
         part: The part.
@@ -87,6 +90,7 @@ def simulate(
         depth: As in `outcomes`.
         model: If given, a run with a fault that it forbids counts as a failure.
     """
+    part = copy_part(part, cost_seeds=None)
     coverage = None
     if isinstance(part, Adversary):
         seeds = range(seeds.start, seeds.start + ceil(depth * part.runs))
@@ -183,8 +187,9 @@ def false_positives(suite: MutationSuite, seeds: range, depth: float) -> Iterato
 def false_negatives(suite: MutationSuite, classes: range) -> Iterator[tuple[str, bool]]:
     """Search for seeds under which a mutant or a cheat gets full marks.
 
-    A notebook always uses the same seeds, so a lab may catch a mutant under those alone. The grader
-    uses secret seeds, which differ from one class of students to the next.
+    A lab may find a mutant's bug in the standard runs alone, and then miss the same bug in a
+    student's program. So the bug must also show with the grader's secret seeds, which differ from
+    one class of students to the next. A missed cost counts for every class.
 
     Args:
         suite: The lab and its programs.

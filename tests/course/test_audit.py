@@ -16,6 +16,7 @@ from labkit.authoring.measure import Measure
 from labkit.authoring.mutation import REFERENCE, MutationSuite
 from labkit.authoring.soak import false_negatives, outcomes
 from labkit.authoring.variants import Mutant
+from labkit.check.runs.rules import RuleKind
 from labkit.cli import main
 from labkit.errors import LabkitError
 from labkit.explore import Pauses
@@ -80,6 +81,12 @@ def with_rule(rule: Rule, *mutants: Mutant, **options: Any) -> MutationSuite:
     return MutationSuite(
         exercise, RAFT.given, RAFT.solution, mutants=mutants, stub=SILENT, **options
     )
+
+
+def violated_with_seed(seed: int, kind: RuleKind) -> Rule:
+    rule = Rule("Luck", "The seed is another one.", kind)
+    rule.on_end(lambda past: Violation("bad luck") if past.trace.seed == seed else None)
+    return rule
 
 
 @pytest.mark.usefixtures("slow")
@@ -233,14 +240,23 @@ def test_a_cheat_cannot_have_the_same_name_as_a_mutant() -> None:
 
 
 @pytest.mark.usefixtures("slow")
-def test_a_mutant_that_only_the_default_seeds_catch_is_reported() -> None:
-    measure = Measure(
-        "cost", "coins", lambda trace: 9.0 if trace.seed < 4 else 1.0, full=1.25, none=4
-    )
-    exercise = replace(UNSTAGED, parts=(replace(RAFT.part("quiet"), measure=measure),))
-    suite = MutationSuite(
-        exercise, RAFT.given, RAFT.solution, mutants=[Mutant("lucky", RAFT.solution, {"quiet": ""})]
-    )
+def test_soak_test_judges_a_cost_rule_beyond_the_standard_runs() -> None:
+    (outcome,) = outcomes(with_rule(violated_with_seed(7, "cost")), REFERENCE, range(10))
+    assert set(outcome.failures) == {7}
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_mutant_that_misses_a_cost_in_a_standard_run_escapes_in_no_class() -> None:
+    suite = with_rule(violated_with_seed(1, "cost"), Mutant("dear", RAFT.solution, {"quiet": ""}))
+    assert list(false_negatives(suite, range(2))) == [
+        ("raft-election: 0 of 2 incorrect submissions get full marks", True)
+    ]
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_bug_that_only_the_standard_runs_find_is_reported() -> None:
+    lucky = Mutant("lucky", RAFT.solution, {"quiet": ""})
+    suite = with_rule(violated_with_seed(1, "safety"), lucky)
     assert suite.judge(suite.wrong("lucky")).score == 0
     assert list(false_negatives(suite, range(2))) == [
         ("raft-election: “lucky” gets full marks with the seeds of 2 of 2 classes", False),
