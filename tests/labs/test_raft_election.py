@@ -6,16 +6,19 @@ from dataclasses import replace
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError, Node
+from labkit.authoring import Past
 from labkit.authoring.result_view import result_text
 from labkit.course import check, load
 from labkit.protocols.raft import RaftElection as Reference
 from labkit.protocols.raft.invariants import election_safety, leader_within, one_vote_per_term
 from tests.harness.suites import lab_suite
+from exercises.raft_election.checks import MAX_HEARTBEATS, settle
 
 RAFT = lab_suite("raft-election")
 MODEL_ANSWER = RAFT.node(RAFT.solution)
 FORGETFUL = RAFT.node(RAFT.wrong("forgets-its-term-and-vote-in-a-crash"))
 VOTES_TWICE = RAFT.node(RAFT.wrong("votes-twice-in-a-term"))
+SEED_WITH_REELECTIONS = 3  # in the part `quiet`
 
 
 def judge_lab(program, seeds=4):
@@ -173,10 +176,42 @@ def test_timers_that_are_set_anew_count_only_if_they_run_at_once(interval, diagn
             super().heartbeat()
             self.after(interval, self.heartbeat)
 
-    violation = RAFT.run(Chained, "minority", 0).violation
+    violation = RAFT.run(Chained, "quiet", SEED_WITH_REELECTIONS).violation
     assert violation.diagnosis == diagnosis
     if diagnosis == "several-timers":
         assert all("receives Vote" in fact.text for fact in violation.evidence)
+
+
+def old_heartbeats_arrive_at_once(s):
+    """An isolated leader's heartbeats are held back until it has stepped down."""
+    settle(s)
+    old_leader = s.leader()
+    for other in s.others(old_leader):
+        s.cluster.link(old_leader, other, clog=True)
+    s.wait(2.0)
+    for other in s.others(old_leader):
+        s.cluster.link(other, old_leader, one_way=True, clog=False)
+    s.wait(0.1)
+    s.repair()
+    s.wait(1.0)
+
+
+@pytest.mark.usefixtures("slow")
+def test_replies_to_late_heartbeats_do_not_count_towards_the_message_rate():
+    part = replace(RAFT.part("quiet"), scenario=old_heartbeats_arrive_at_once)
+    run = part.run(RAFT.build(RAFT.solution), 0)
+    past = Past.of(run.trace)
+    (leader,) = [node for node in past.nodes if past.state[node]["role"] == "leader"]
+    replies = [sent for sent in past.sent(leader, since=past.now - 1.0) if sent.cause]
+    assert len(replies) > MAX_HEARTBEATS
+    assert run.violation is None
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_leader_that_answers_each_reply_exceeds_the_message_rate():
+    answer = 'if self.role == "leader": return AppendEntries(term=self.term, leader=self.id)'
+    eager = RAFT.solution.replace('"""The reply to a heartbeat."""', answer)
+    assert RAFT.run(eager, "quiet", 0).violation.cause == ("Message rate", "answers-replies")
 
 
 @pytest.mark.usefixtures("slow")
