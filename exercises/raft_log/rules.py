@@ -769,8 +769,8 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
     return Violation(text, [leader, follower], hint, evidence=evidence)
 
 
-# This is a limit, like the one on repairs, and costs only its own part: the Raft of Figure 2, which
-# waits for the next command, keeps all other guarantees and may still face the adversary.
+# This is a cost, like slow repairs, and no bug: the Raft of Figure 2, which waits for the next
+# command, keeps all other guarantees and may still face the adversary.
 fast_takeover = Rule(
     "Fast takeover",
     f"Without faults, a new leader commits all commands in its log within {TAKEOVER_TIME:g} s of "

@@ -23,11 +23,11 @@ from labkit.authoring import (
     Violation,
     cite,
     cite_stall,
+    cite_traffic,
     describe_call,
     hash_key,
     id_list,
     nested_values,
-    steady_state_cost,
 )
 
 CONTROLLER = "controller"
@@ -47,8 +47,8 @@ MAX_QUERY_RATIO = 0.8
 INITIAL_QUERIES = 5  # further messages that are allowed for the clerks' first requests
 # The users whose requests measure that ratio. They make enough for a clerk that always asks to
 # exceed the limit, in spite of INITIAL_QUERIES.
-METERED_USERS = ("pam", "tom", "ivy")
-METERED_REQUESTS = 12
+READERS = ("pam", "tom", "ivy")
+READS_PER_USER = 12
 LARGE_VALUE = 20_000  # bytes
 MAX_COPIES = 5  # how often a large value may be on its owner's disk, saved replies included
 Explain = Callable[[Past, Call], Cause]
@@ -293,30 +293,43 @@ def _fewest_moves(servers: list[str], owners: list[Any]) -> int:
     return len(SHARDS) - staying_count
 
 
-def _queries_per_request(past: Past, calls: list[Call]) -> float:
-    """Return the messages that a clerk sends the controller while it handles one of these calls."""
-    to_controller = past.sent(to=CONTROLLER, since=calls[0].time)
-    query_count = sum(
-        message.sender == call.node and call.time <= message.time <= (call.ended or 0)
-        for call in calls
-        for message in to_controller
-    )
-    return (query_count - INITIAL_QUERIES) / len(calls)
-
-
-few_queries = steady_state_cost(
-    _queries_per_request,
-    MAX_QUERY_RATIO,
-    unit="queries to the controller per request",
-    clients=METERED_USERS,
-    requests=METERED_REQUESTS,
-    load=(
-        f"Three clerks handle {METERED_REQUESTS} requests each. Every message that a clerk sends "
-        f"the controller during a request counts, except for the first {INITIAL_QUERIES} in all."
-    ),
-    title="Cached configuration",
-    hint="Does a clerk keep the configuration? When does it query the controller again?",
+few_queries = Rule(
+    "Cached configuration",
+    f"Once the shards have moved, the clerks need at most {MAX_QUERY_RATIO:g} queries to the "
+    f"controller per request. Three clerks handle {READS_PER_USER} requests each. Every message "
+    "that a clerk sends the controller during a request counts, except for the first "
+    f"{INITIAL_QUERIES} in all.",
+    "cost",
 )
+
+
+@few_queries.on_reply("Get")
+def _too_many_queries(past: Past, last_read: Call) -> Violation | None:
+    if last_read.client not in READERS:
+        return None
+    reads = [call for call in past.calls if call.client in READERS and call.reply]
+    if len(reads) < len(READERS) * READS_PER_USER:
+        return None
+
+    queries = [
+        message
+        for message in past.sent(to=CONTROLLER, since=reads[0].time)
+        if any(_is_sent_during(message, read) for read in reads)
+    ]
+    allowed_count = INITIAL_QUERIES + int(MAX_QUERY_RATIO * len(reads))
+    if len(queries) <= allowed_count:
+        return None
+    text = (
+        f"no shard is moving, but the clerks send the controller {len(queries)} messages during "
+        f"{len(reads)} requests. Only {allowed_count} are allowed"
+    )
+    hint = "Does a clerk keep the configuration? When does it query the controller again?"
+    return Violation(text, [last_read.node], hint, "too-high", evidence=cite_traffic(queries))
+
+
+def _is_sent_during(message: Envelope, call: Call) -> bool:
+    """Return whether the node that handles a call has sent a message while it was pending."""
+    return message.sender == call.node and call.time <= message.time <= (call.ended or 0)
 
 
 # --- the store

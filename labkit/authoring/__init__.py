@@ -11,7 +11,6 @@ from labkit.authoring.common_rules import (
     disk_limit,
     requests_answered,
     shows_attributes,
-    steady_state_cost,
     traffic_limit,
 )
 from labkit.authoring.exercise import Exercise
@@ -142,6 +141,5 @@ __all__ = [
     "requests_answered",
     "show",
     "shows_attributes",
-    "steady_state_cost",
     "traffic_limit",
 ]

@@ -1,4 +1,4 @@
-"""Rules that many labs need: required attributes, timely replies, and limits on costs."""
+"""Rules that many labs need: required attributes, timely replies, and bounds on bytes."""
 
 from __future__ import annotations
 
@@ -222,7 +222,8 @@ def disk_limit(
     """
     _require_statement("disk_limit", limit, statement)
     statement = statement or f"A node's disk holds at most {limit:,} bytes."
-    rule = Rule("Disk limit", statement, kind=kind)
+    title = "Disk limit" if kind == "limit" else "Disk space"
+    rule = Rule(title, statement, kind=kind)
 
     @rule.on_write
     def _check_disk_size(past: Past, step: Step) -> Violation | None:
@@ -274,7 +275,8 @@ def traffic_limit(
     """
     _require_statement("traffic_limit", limit, statement)
     statement = statement or f"A node sends and receives at most {limit:,} bytes in a whole run."
-    rule = Rule("Traffic limit", statement, kind=kind, memory=Counter)
+    title = "Traffic limit" if kind == "limit" else "Traffic"
+    rule = Rule(title, statement, kind=kind, memory=Counter)
 
     @rule.on_send()
     def _count_bytes(past: Past, message: Envelope) -> Violation | None:
@@ -293,60 +295,5 @@ def traffic_limit(
                 evidence = cite_traffic(messages, by_size=True)
                 return Violation(text, [node], hint, diagnosis="too-much", evidence=evidence)
         return None
-
-    return rule
-
-
-def steady_state_cost(
-    cost: Callable[[Past, list[Call]], float],
-    limit: float,
-    *,
-    unit: str,
-    clients: Collection[str],
-    requests: int,
-    load: str = "",
-    title: str = "Cost",
-    hint: str = "",
-) -> Rule:
-    """Make the rule that a cost is within a limit while certain clients make their requests.
-
-    Start these clients after the faults. The rule then catches a program that is efficient only
-    until something fails. It measures nothing if a fault overlaps with their requests.
-
-    Args:
-        cost: `cost(past, calls)` computes the cost, given the calls of these clients.
-        limit: The highest cost that is allowed.
-        unit: The cost's unit, such as "messages per request".
-        clients: The clients' names.
-        requests: How many requests each client makes. The cost is computed at the last reply.
-        load: Sentences for the rule's statement that say what these clients do, and what counts.
-        title: The rule's title.
-        hint: Advice for learners. It must be true of every program that exceeds the limit.
-    """
-    statement = f"Once any faults are over, the nodes need at most {limit:g} {unit}. {load}"
-    rule = Rule(title, statement.strip(), kind="cost")
-
-    @rule.on_reply()
-    def _check_cost(past: Past, last_call: Call) -> Violation | None:
-        if last_call.client not in clients:
-            return None
-        calls = [call for call in past.calls if call.client in clients]
-        reply_count = sum(call.reply is not None for call in calls)
-        if reply_count != requests * len(clients):
-            return None
-
-        start = calls[0].time
-        stable_since = past.period.since
-        if stable_since is None or stable_since > start or past.period.groups:
-            return None
-        measured_cost = cost(past, calls)
-        if measured_cost <= limit:
-            return None
-        text = (
-            f"no fault has occurred since {start:.3f} s, but the nodes need {measured_cost:.3g} "
-            f"{unit}. The limit is {limit:g}"
-        )
-        evidence = cite_traffic(past.sent(since=start))
-        return Violation(text, [last_call.node], hint, diagnosis="too-high", evidence=evidence)
 
     return rule

@@ -8,10 +8,9 @@ from labkit import Cluster, Message, Node, on
 from labkit.authoring.common_rules import (
     disk_limit,
     shows_attributes,
-    steady_state_cost,
     traffic_limit,
 )
-from labkit.check import Rule, Violation
+from labkit.check import Rule
 from labkit.errors import LabkitError
 
 
@@ -44,32 +43,6 @@ class Echo(Node):
     @on(Ping)
     def ping(self, msg: Ping, sender: str) -> Ping:
         return msg
-
-
-def judge_cost(limit: float, *, crash_before_request: int | None = None) -> Violation | None:
-    """Judge a run in which the metered client Pam makes two requests, which cost 1 each."""
-    cluster = Cluster(Echo, size=2)
-    cluster.client("ann").call("n1", Ping())
-    for request in (1, 2):
-        if request == crash_before_request:
-            cluster.crash("n2")
-        cluster.client("pam").call("n1", Ping())
-    rule = steady_state_cost(
-        lambda past, calls: len(calls), limit, unit="calls", clients=["pam"], requests=2
-    )
-    return rule(cluster.trace)
-
-
-def test_a_steady_state_cost_covers_the_calls_of_its_clients() -> None:
-    assert judge_cost(limit=2) is None
-    violation = judge_cost(limit=1)
-    assert violation is not None
-    assert "need 2 calls. The limit is 1" in violation.message
-
-
-def test_a_steady_state_cost_is_measured_right_after_a_fault_but_not_across_one() -> None:
-    assert judge_cost(limit=1, crash_before_request=1) is not None
-    assert judge_cost(limit=1, crash_before_request=2) is None
 
 
 @pytest.mark.parametrize(("value", "is_int"), [(1, True), (True, False), (None, False)])
