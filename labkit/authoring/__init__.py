@@ -11,7 +11,7 @@ from labkit.authoring.common_rules import (
     disk_limit,
     requests_answered,
     shows_attributes,
-    traffic_limit,
+    traffic_target,
 )
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.measure import Measure, MessageCount
@@ -141,5 +141,5 @@ __all__ = [
     "requests_answered",
     "show",
     "shows_attributes",
-    "traffic_limit",
+    "traffic_target",
 ]

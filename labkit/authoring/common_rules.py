@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
-from typing import Any, Literal
+from typing import Any
 
 from labkit.authoring.measure import describe_receivers
 from labkit.check import (
@@ -199,21 +199,15 @@ def _require_statement(function: str, limit: ByteLimit, statement: str) -> None:
 
 
 def disk_limit(
-    limit: ByteLimit,
-    of: NodeFilter = _every_node,
-    *,
-    kind: Literal["cost", "limit"] = "cost",
-    statement: str = "",
-    hint: str = "",
+    limit: ByteLimit, of: NodeFilter = _every_node, *, statement: str = "", hint: str = ""
 ) -> Rule:
-    """Make the rule that a node's disk never holds more than a number of bytes.
+    """Make the "limit" that a node's disk never holds more than a number of bytes.
 
     Memory needs no limit, because a restart clears it.
 
     Args:
         limit: The number of bytes, or a function `limit(past)` that returns it.
         of: Selects the nodes by id. By default the rule applies to all.
-        kind: The rule's kind, as in `Rule`. Pass "limit" if the rule defines the lab's task.
         statement: The rule as learners read it. It is required if `limit` is a function.
         hint: Advice for learners. It must be true of every program that exceeds the limit.
 
@@ -222,8 +216,7 @@ def disk_limit(
     """
     _require_statement("disk_limit", limit, statement)
     statement = statement or f"A node's disk holds at most {limit:,} bytes."
-    title = "Disk limit" if kind == "limit" else "Disk space"
-    rule = Rule(title, statement, kind=kind)
+    rule = Rule("Disk limit", statement, kind="limit")
 
     @rule.on_write
     def _check_disk_size(past: Past, step: Step) -> Violation | None:
@@ -251,32 +244,25 @@ def disk_limit(
     return rule
 
 
-def traffic_limit(
-    limit: ByteLimit,
-    of: NodeFilter = _every_node,
-    *,
-    kind: Literal["cost", "limit"] = "cost",
-    statement: str = "",
-    hint: str = "",
+def traffic_target(
+    limit: ByteLimit, of: NodeFilter = _every_node, *, statement: str = "", hint: str = ""
 ) -> Rule:
-    """Make the rule that a node sends and receives at most a number of bytes in a run.
+    """Make the "cost" rule that a node sends and receives at most a number of bytes in a run.
 
     Duplicates made by the network do not count.
 
     Args:
         limit: The number of bytes, or a function `limit(past)` that returns it.
         of: Selects the nodes by id. By default the rule applies to all.
-        kind: The rule's kind, as in `Rule`. Pass "limit" if the rule defines the lab's task.
         statement: The rule as learners read it. It is required if `limit` is a function.
         hint: Advice for learners. It must be true of every program that exceeds the limit.
 
     Raises:
         LabkitError: `limit` is a function, and there is no `statement`.
     """
-    _require_statement("traffic_limit", limit, statement)
+    _require_statement("traffic_target", limit, statement)
     statement = statement or f"A node sends and receives at most {limit:,} bytes in a whole run."
-    title = "Traffic limit" if kind == "limit" else "Traffic"
-    rule = Rule(title, statement, kind=kind, memory=Counter)
+    rule = Rule("Traffic", statement, kind="cost", memory=Counter)
 
     @rule.on_send()
     def _count_bytes(past: Past, message: Envelope) -> Violation | None:

@@ -124,7 +124,6 @@ def _prepare(
     if is_new:
         _refuse_nested_copy(folder)
     else:
-        _refuse_unreadable_folder(folder)
         with suppress(OSError):  # On Windows, a read-only folder cannot be locked.
             messages.tell(updates.recover(folder))
 
@@ -159,25 +158,6 @@ def _self_study_source(folder: Path) -> str:
             "If you have joined already, run `labkit start` in your course's folder."
         )
     return source
-
-
-def _refuse_unreadable_folder(folder: Path) -> None:
-    """Say where the learner's work is, if their folder can be neither updated nor used."""
-    with suppress(CourseError):
-        if read_manifest(folder) is not None:
-            return  # An update restores everything else.
-    try:
-        read_course(folder)
-    except CourseError as error:
-        raise CourseError(
-            f"{folder} was made by an earlier labkit, or is damaged, so it cannot be updated.\n"
-            f"Nothing was changed: your work is in {folder / 'notebooks'} and "
-            f"{folder / 'exercises'}.\n"
-            f"To continue, rename the folder to {folder.name}-old, and run this command again (in "
-            "a class, with --from). Then move the old folder into the new one, where JupyterLab "
-            "can open it, and copy your answers into the new notebooks.\n"
-            f"What could not be read: {error}"
-        ) from None
 
 
 def _update(folder: Path, source: str, messages: _Messages, force: bool) -> None:

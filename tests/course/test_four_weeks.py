@@ -42,7 +42,9 @@ for cell in json.loads(pathlib.Path(path).read_bytes())["cells"]:
 shell.run_cell("from labkit.course import check, submit")
 shell.run_cell(f"result = {line}").raise_error()
 result = shell.user_ns["result"]
-print(json.dumps(result.to_json() | {"warning": "".join(result.texts("warning"))}))
+parts = [dict(name=part.name, points=part.points, message=part.message) for part in result.parts]
+warning = "".join(result.texts("warning"))
+print(json.dumps({"score": result.score, "parts": parts, "warning": warning}))
 """
 
 

@@ -8,13 +8,13 @@ from labkit import Cluster, Message, Node, on
 from labkit.authoring.common_rules import (
     disk_limit,
     shows_attributes,
-    traffic_limit,
+    traffic_target,
 )
 from labkit.check import Rule
 from labkit.errors import LabkitError
 
 
-@pytest.mark.parametrize("make_rule", [disk_limit, traffic_limit])
+@pytest.mark.parametrize("make_rule", [disk_limit, traffic_target])
 def test_a_limit_that_is_a_function_needs_a_statement(make_rule: Callable[..., Rule]) -> None:
     with pytest.raises(LabkitError, match=f"{make_rule.__name__}.*statement="):
         make_rule(lambda past: 100)

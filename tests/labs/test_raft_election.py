@@ -1,6 +1,5 @@
 """The lab raft-election: failures are small and reproducible, and `check` explains its errors."""
 
-import json
 from dataclasses import replace
 
 import pytest
@@ -90,11 +89,11 @@ def test_a_failure_is_announced_before_any_further_run():
 
 
 @pytest.mark.usefixtures("slow")
-def test_results_are_deterministic_and_serializable():
+def test_results_are_deterministic_and_can_be_displayed():
     first = judge_lab(VOTES_TWICE, seeds=5)
     second = judge_lab(VOTES_TWICE, seeds=5)
-    assert first.to_json() == second.to_json()
-    json.dumps(first.to_json())
+    assert result_text(first) == result_text(second)
+    assert first.counterexample.to_json() == second.counterexample.to_json()
     bundle = first._repr_mimebundle_()
     assert "points" not in bundle["text/plain"].splitlines()[0], "chosen seeds give no score"
     assert "0 of 10 points" in result_text(replace(first, is_scored=True))

@@ -89,8 +89,8 @@ def test_results_are_deterministic():
     program = RPC.wrong("does-what-comes-twice-twice")
     first = judge_part(program, "order", 3)
     second = judge_part(program, "order", 3)
-    assert first.to_json() == second.to_json()
-    assert first.counterexample.picture == second.counterexample.picture
+    assert [part.message for part in first.parts] == [part.message for part in second.parts]
+    assert first.counterexample.to_json() == second.counterexample.to_json()
 
 
 @pytest.mark.usefixtures("slow")

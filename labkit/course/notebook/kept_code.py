@@ -9,8 +9,9 @@ A check may leave parts out, so two programs are compared only on parts that wer
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import reduce
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -35,9 +36,8 @@ MAX_NAMED_PARTS = 3
 Shares = Mapping[str, float]  # the fraction of its points that each judged part has earned
 
 _HEADER = """\
-# A copy of your code for the lab {lab}. When it was kept, it had {points:g} of {max:g} points.
-# Do not paste the whole file into one cell: each section below replaces one cell of your notebook.
-# labkit never runs, changes or deletes this file."""
+# A copy of your code for the lab {lab}. labkit never runs, changes or deletes this file.
+# Do not paste it all into one cell: each section below replaces one cell of your notebook."""
 
 
 class KeptCode(progress.Record, frozen=True):
@@ -46,7 +46,7 @@ class KeptCode(progress.Record, frozen=True):
     Attributes:
         file_name: The name of the program's file.
         shares: The lowest share that the program has earned in each judged part.
-        version: The oldest versions of labkit and of the lab that gave it any of these points.
+        version: The versions of labkit and of the lab that gave it these points.
         is_deep: Whether `submit` has judged it, with as many runs as the grader.
         worth: The points that each part is worth. With them, the start page need not load the lab.
         labels: What the learner calls each part, such as "stage 2".
@@ -94,11 +94,11 @@ def keep(lab: Lab, program: Program, *, is_deep: bool) -> str:
         return f"The same code earned more in {losses} before these {reason}." if losses else ""
 
     if _sets_record(new, kept_programs):
-        header = _HEADER.format(lab=lab.name, points=new.points, max=exercise.max)
+        script = as_script(_HEADER.format(lab=lab.name), program.whole_cells)
         file = _folder(lab) / new.file_name
         with suppress(OSError):  # Without its record, nothing claims that the code is kept.
             if not file.exists():
-                write_atomically(file, as_script(header, program.whole_cells).encode())
+                write_atomically(file, script.encode())
             progress.save(new)
     return ""
 
@@ -124,7 +124,7 @@ def earlier_code(lab: Lab) -> tuple[EarlierCode, ...]:
     if not progress.is_kept():
         return ()
     files = {}
-    if best := _better_code(lab) or max(_kept_programs(lab), key=_rank, default=None):
+    if best := _better_code(lab) or _best(_kept_programs(lab)):
         file = _folder(lab) / best.file_name
         files[f"Your code with {best.points:g} points, from `{short_path(file, lab.root)}`"] = file
     files["The starter"] = lab.folder / STARTER_FILE
@@ -137,17 +137,20 @@ def earlier_code(lab: Lab) -> tuple[EarlierCode, ...]:
     return tuple(versions)
 
 
+def parts_with_points(lab: str) -> set[str]:
+    """Return the names of the parts in which the last program, or a kept one, has earned points."""
+    records = [kept.shares for kept in progress.load_all(KeptCode) if kept.name == lab]
+    records.append(scores.recorded_shares(lab))
+    return {name for shares in records for name, share in shares.items() if share}
+
+
 def _updated(old: KeptCode, new: KeptCode) -> KeptCode:
     """Combine the records of two checks of the same program."""
-    shares = old.shares | new.shares
-    if old.version == new.version:
-        # A failure that only `submit` has found still counts when a later check misses it.
-        shares = {name: min(share, old.shares.get(name, 1)) for name, share in shares.items()}
-        is_deep = old.is_deep or new.is_deep
-        return replace(new, file_name=old.file_name, shares=shares, is_deep=is_deep)
-    has_old_points = any(shares.get(name) for name in new.worth if name not in new.shares)
-    version = old.version if has_old_points else new.version
-    return replace(new, file_name=old.file_name, shares=shares, version=version)
+    if old.version != new.version:
+        return replace(new, file_name=old.file_name)
+    # A failure that only `submit` has found still counts when a later check misses it.
+    lowest = {name: min(share, old.shares.get(name, 1)) for name, share in new.shares.items()}
+    return replace(old, shares=old.shares | lowest, is_deep=old.is_deep or new.is_deep)
 
 
 def _sets_record(new: KeptCode, kept_programs: Iterable[KeptCode]) -> bool:
@@ -173,11 +176,17 @@ def _better_code(lab: Lab) -> KeptCode | None:
 
     last_code = {score.code for score in last_scores}
     others = [kept for kept in _kept_programs(lab) if kept.key not in last_code]
-    return max(filter(is_better, others), key=_rank, default=None)
+    return _best(list(filter(is_better, others)))
 
 
-def _rank(kept: KeptCode) -> tuple[float, bool, float]:
-    return kept.points, kept.is_deep, kept.time
+def _best(programs: Sequence[KeptCode]) -> KeptCode | None:
+    return reduce(_better_of, sorted(programs, key=lambda kept: kept.time)) if programs else None
+
+
+def _better_of(older: KeptCode, newer: KeptCode) -> KeptCode:
+    """Compare two programs in their common parts, and then in total. In a tie, the newer wins."""
+    common = older.shares.keys() & newer.shares.keys()
+    return max(newer, older, key=lambda kept: (kept.points_in(common), kept.points, kept.is_deep))
 
 
 def _describe_losses(kept: KeptCode, shares: Shares) -> str:

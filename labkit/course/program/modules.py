@@ -25,7 +25,9 @@ def as_script(header: str, sources: Iterable[str]) -> str:
     for source in sources:
         names = _main_names(Cell.parse("", source))
         title = f"that defines {join_names(names)}" if names else "with this code"
-        sections.append(f"{_CELL_MARKER} {title}\n\n{source.strip()}")
+        # A learner may have pasted such a line along with a cell.
+        lines = [line for line in source.strip().split("\n") if not line.startswith(_CELL_MARKER)]
+        sections.append("\n".join([f"{_CELL_MARKER} {title}", "", *lines]))
     return "\n\n\n".join(sections) + "\n"
 
 

@@ -248,10 +248,14 @@ def told(result: ExerciseResult) -> dict[str, Any]:
     """All that a learner is told, except how the exported test imports and spells the clients'
     messages: the referee has only stand-ins for the student's message classes.
     """
+    parts = [
+        {name: getattr(part, name) for name in ("name", "points", "message", "runs", "status")}
+        | {"counterexample": part.counterexample and part.counterexample.document()}
+        for part in result.parts
+    ]
     # An exception names its cell, which the test suite labels with a hash.
-    said: dict[str, Any] = json.loads(
-        re.sub(r"<cell \w+>", "solution", json.dumps(result.to_json()))
-    )
+    text = re.sub(r"<cell \w+>", "solution", json.dumps({"score": result.score, "parts": parts}))
+    said: dict[str, Any] = json.loads(text)
     for part in said["parts"]:
         if part["counterexample"]:
             body = part["counterexample"]["test"].partition("\n\n\n")[2]
