@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from labkit.check import Envelope, Past, Rule, Violation, cite, first_violation
+from labkit.check import Envelope, Evidence, Past, Rule, Violation, cite, first_violation
 from labkit.cluster import Cluster
 from labkit.engine.data.tracebacks import definition_of, enclosing_loops, label_of, stack_in
 from labkit.engine.trace.descriptions import describe
@@ -65,13 +65,8 @@ def _endless_loop(cluster: Cluster) -> Violation | None:
         "message arrives and no time passes, so whatever it is waiting for can never happen: "
         "`await` something in the loop, or return and continue when a message arrives"
     )
-    return Violation(
-        property=PROPERTY,
-        message=message,
-        seq=event.seq,
-        time=event.time,
-        nodes=(str(event.node),),
-        evidence=[cite(event, f"{event.node} never finishes this step")],
+    return _violation_at(
+        event, message, evidence=[cite(event, f"{event.node} never finishes this step")]
     )
 
 
@@ -97,18 +92,11 @@ def _multiplying_timer(cluster: Cluster) -> Violation | None:
                     "Each `self.every` or `self.after` sets another timer, and the old ones keep "
                     "running. Set it once, or cancel the old one first"
                 )
-                return Violation(
-                    property=PROPERTY,
-                    message=message,
-                    seq=event.seq,
-                    time=event.time,
-                    nodes=(node,),
-                    hint=hint,
-                    evidence=[
-                        cite(event, f"{node} sets the timer {name} once more"),
-                        cite(copies[0], f"{node} sets the timer {name}, which is still running"),
-                    ],
-                )
+                evidence = [
+                    cite(event, f"{node} sets the timer {name} once more"),
+                    cite(copies[0], f"{node} sets the timer {name}, which is still running"),
+                ]
+                return _violation_at(event, message, evidence, hint)
     return None
 
 
@@ -134,17 +122,16 @@ def _timer_without_delay(cluster: Cluster) -> Violation | None:
         f"{node} sets the timer {_describe_timer(cluster, node, str(last_firing.data))} repeatedly "
         "with a delay of 0, so time never advances: use a positive delay"
     )
-    return Violation(
-        property=PROPERTY,
-        message=message,
-        seq=last_firing.seq,
-        time=last_firing.time,
-        nodes=(node,),
-        evidence=[
-            cite(last_firing, f"{node}'s timer {last_firing.data} fires again at the same instant"),
-            cite(repeats[-2], f"{node}'s timer {last_firing.data} fires"),
-        ],
-    )
+    evidence = [
+        cite(last_firing, f"{node}'s timer {last_firing.data} fires again at the same instant"),
+        cite(repeats[-2], f"{node}'s timer {last_firing.data} fires"),
+    ]
+    return _violation_at(last_firing, message, evidence)
+
+
+def _violation_at(event: Event, text: str, evidence: list[Evidence], hint: str = "") -> Violation:
+    violation = Violation(text, (str(event.node),), hint, evidence=evidence, property=PROPERTY)
+    return replace(violation, seq=event.seq, time=event.time)
 
 
 def _describe_timer(cluster: Cluster, node: str, name: str) -> str:
@@ -182,15 +169,8 @@ def _message_storm(trace: Trace) -> Violation:
         cite(send, f"{node} sends its {kind} number {number}, to {send.peer}")
         for number, send in enumerate(shown_sends, start=1)
     ]
-    return Violation(
-        property=PROPERTY,
-        message=message,
-        seq=event.seq,
-        time=event.time,
-        nodes=(node,),
-        hint=_storm_hint(Past.of(trace, until=event.seq).sent(node, kind)),
-        evidence=evidence[::-1][:2],
-    )
+    hint = _storm_hint(Past.of(trace, until=event.seq).sent(node, kind))
+    return _violation_at(event, message, evidence[::-1][:2], hint)
 
 
 def _storm_hint(sends: list[Envelope]) -> str:
