@@ -190,7 +190,7 @@ def test_a_record_of_an_unknown_kind_or_form_does_not_affect_the_others(
     course: Course, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(progress.FOLDER_VARIABLE, str(tmp_path))
-    progress.save(PartScore(1.0, name="first", key="adversary"))
+    progress.save(PartScore(1.0, "digest", "version", name="first", key="adversary"))
     page = overview().html
     (tmp_path / "Retired-0123456789abcdef.json").write_text('{"name": "first", "seed": "a"}')
     (tmp_path / "ReachedGoal-0123456789abcdef.json").write_text('{"name": "first", "key": "a"}')

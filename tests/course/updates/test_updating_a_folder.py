@@ -194,7 +194,7 @@ def test_the_usual_source_may_rename_the_course_and_take_back_a_week(folder: Pat
     assert report.removed == ["unit:raft"]
 
 
-def test_a_folder_in_an_earlier_layout_is_left_alone_and_its_work_is_named(tmp_path: Path) -> None:
+def test_a_folder_that_cannot_be_read_is_left_alone(tmp_path: Path) -> None:
     files = {
         "course.toml": b'units = [{ number = 1, name = "welcome" }]',
         ".labkit-handout.json": b'{"course.toml": "4d952b0439c817eb"}',
@@ -204,7 +204,7 @@ def test_a_folder_in_an_earlier_layout_is_left_alone_and_its_work_is_named(tmp_p
     before = tree(folder)
     result = labkit("start", folder, "--no-lab")
     assert result.exit_code == 2
-    assert f"your work is in {folder / 'notebooks'} and {folder / 'exercises'}" in result.output
+    assert "course.toml" in result.output
     assert tree(folder) == before
 
 

@@ -54,7 +54,7 @@ def log_stays_small(most: int) -> Rule:
     """The rule that no server keeps more than `most` entries that it has applied (Ongaro 2014,
     section 5.1).
     """
-    rule = Rule("Compaction", f"A server keeps at most {most} applied entries in its log.", "cost")
+    rule = Rule("Compaction", f"A server keeps at most {most} applied entries in its log.", "limit")
 
     @rule.on_change("last_applied", "discarded")
     def _too_long(past: Past, step: Step) -> Violation | None:
