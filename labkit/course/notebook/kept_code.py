@@ -46,7 +46,7 @@ class KeptCode(progress.Record, frozen=True):
     Attributes:
         file_name: The name of the program's file.
         shares: The lowest share that the program has earned in each judged part.
-        version: The versions of labkit and of the lab that gave it these points.
+        version: The oldest versions of labkit and of the lab that gave it any of these points.
         is_deep: Whether `submit` has judged it, with as many runs as the grader.
         worth: The points that each part is worth. With them, the start page need not load the lab.
         labels: What the learner calls each part, such as "stage 2".
@@ -147,7 +147,10 @@ def parts_with_points(lab: str) -> set[str]:
 def _updated(old: KeptCode, new: KeptCode) -> KeptCode:
     """Combine the records of two checks of the same program."""
     if old.version != new.version:
-        return replace(new, file_name=old.file_name)
+        has_old_points = any(old.shares.get(name) for name in new.worth if name not in new.shares)
+        version = old.version if has_old_points else new.version
+        shares = old.shares | new.shares
+        return replace(new, file_name=old.file_name, shares=shares, version=version)
     # A failure that only `submit` has found still counts when a later check misses it.
     lowest = {name: min(share, old.shares.get(name, 1)) for name, share in new.shares.items()}
     return replace(old, shares=old.shares | lowest, is_deep=old.is_deep or new.is_deep)
