@@ -145,7 +145,7 @@ class _Writer:
                 return self._partial(value, placeholder)
             case SystemModel() | Nemesis() | Assumptions() | Topology():
                 return f"{self._name(type(value), placeholder)}({', '.join(self.keywords(value))})"
-            case None | str() | int() | float():
+            case None | str() | int() | float() | range():
                 return repr(value)
         if isinstance(value, latency.Model):
             self.imports["labkit"].add("latency")
