@@ -84,6 +84,7 @@ def test_the_picture_and_the_table_never_contradict_each_other(page: Page):
 def test_the_notice_about_the_past_appears_on_hovering_and_moves_no_button(live_page: Page):
     live_page.focus(".lk-timeline")
     live_page.keyboard.press("Home")
+    drawn(live_page)  # The next frame replaces the buttons.
     expect(live_page.locator(".lk-fault-row .lk-past-notice")).to_be_hidden()
     partition_button = live_page.locator("[data-name=split]")
     place = partition_button.bounding_box()

@@ -71,16 +71,16 @@ def test_the_steady_reads_come_from_an_ordinary_client():
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("slow_writes", "passes"), [(1, True), (2, False)])
-def test_one_slow_write_after_the_faults_is_allowed(slow_writes, passes):
-    calls = Past.of(CACHE.run(CACHE.solution, "leases", 0).trace).calls
+@pytest.mark.parametrize(("slow_writes", "passes"), [(2, True), (3, False)])
+def test_up_to_half_of_the_writes_may_be_slow(slow_writes, passes):
+    calls = Past.of(CACHE.run(CACHE.solution, "fresh", 0).trace).calls
     values = [call.request["value"] for call in calls if call.kind == "Write"]
     delayed = f"self.after(0.2 if put.value in {values[-slow_writes:]} else 0, self.send_put, put)"
-    run = CACHE.run(CACHE.solution.replace("self.send_put(put)", delayed), "leases", 0)
+    run = CACHE.run(CACHE.solution.replace("self.send_put(put)", delayed), "fresh", 0)
     if passes:
         assert run.violation is None
     else:
-        assert "2 of 3 writes are slow" in run.violation.message
+        assert "3 of 5 writes are slow" in run.violation.message
 
 
 @pytest.mark.usefixtures("slow")

@@ -106,11 +106,11 @@ def test_a_detector_without_timestamps_gets_no_hint_about_clocks():
 
 
 @pytest.mark.usefixtures("slow")
-def test_the_mistake_rate_costs_only_the_first_part_that_exceeds_it():
+def test_the_mistake_rate_costs_each_part_whose_own_runs_exceed_it():
     def lost_parts(source):
         result = DETECTOR.judge(source, range(1), ["slow", "link"])
         return [part.name for part in result.failed_parts]
 
     asks_nobody = DETECTOR.wrong("asks-nobody-else")
     assert lost_parts(asks_nobody) == ["link"]
-    assert lost_parts(asks_nobody.replace("self.timeout = round_trip", "pass")) == ["slow"]
+    assert lost_parts(asks_nobody.replace("self.timeout = round_trip", "pass")) == ["slow", "link"]

@@ -89,7 +89,7 @@ def test_results_are_deterministic():
     program = RPC.wrong("does-what-comes-twice-twice")
     first = judge_part(program, "order", 3)
     second = judge_part(program, "order", 3)
-    assert [part.message for part in first.parts] == [part.message for part in second.parts]
+    assert first.message == second.message
     assert first.counterexample.to_json() == second.counterexample.to_json()
 
 

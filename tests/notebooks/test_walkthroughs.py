@@ -41,6 +41,8 @@ SELF_CONTAINED_LABS = [lab for lab in LABS_WITH_STARTER if not COURSE.lab(lab).b
 # `submit` repeats all runs of the `check` above it. These labs make them even outside the audit:
 # one's answer is a program, and the other's is data.
 ALWAYS_SUBMITTED = ("bully", "history-golf")
+# These labs have a second check, which reports the points that it has added to those of the first.
+CHECKED_TWICE = ("paxos",)
 # These cells check a lab once more, on the learner's own parts, as test_my_system.py does.
 OWN_SYSTEM_CELLS = ("own-system", "for-real")
 # Outside the audit, only these notebooks' animations are inspected and taken over.
@@ -72,7 +74,7 @@ def cells_left_to_the_audit(path: Path) -> list[str]:
     if path.stem in ALWAYS_SUBMITTED:
         return []
     ids = ["submit", *OWN_SYSTEM_CELLS]
-    if path in (COURSE.lab(lab).solved for lab in STAGED_LABS):
+    if path in (COURSE.lab(lab).solved for lab in STAGED_LABS if lab not in CHECKED_TWICE):
         ids.append("check")  # test_stages.py checks the program after the last edit.
     return ids
 

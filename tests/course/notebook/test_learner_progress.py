@@ -98,7 +98,7 @@ def test_overview_suggests_the_first_incomplete_entry_from_the_latest_work_on() 
     progress.save(PassedStep(name="retry"))
     assert overview().text.startswith("Continue → Unit 2:")
     for part in load("rpc").parts:
-        progress.save(PartScore(1, name="rpc", key=part.name))
+        progress.save(PartScore(1, "digest", "version", name="rpc", key=part.name))
     assert overview().text.startswith("Continue → Unit 3:")
     assert overview("build-a-store").text.startswith("Continue → Unit 4:")
     reset_progress(2)
@@ -122,7 +122,7 @@ def test_the_start_page_stores_the_progress_without_running_the_courses_code(
     labkit("start", tmp_path / "course" / "work", "--no-lab")
     copy = use_course(tmp_path / "course" / "work")
     (copy.lab("first").folder / "checks.py").write_text("raise SystemExit")
-    progress.save(PartScore(1, name="first", key="restarts"))
+    progress.save(PartScore(1, "digest", "version", name="first", key="restarts"))
     show_progress(copy)
     assert "7.5 of 10 points" in (copy.root / START).read_text("utf-8")
 
@@ -139,7 +139,7 @@ def test_the_start_page_keeps_the_learners_cells_and_follows_new_points(course: 
     page.cells.insert(1, nbformat.v4.new_code_cell("my_notes = 1"))
     nbformat.write(page, folder / START)
     copy = use_course(folder)
-    progress.save(PartScore(1, name="first", key="restarts"))
+    progress.save(PartScore(1, "digest", "version", name="first", key="restarts"))
     show_progress(copy)
 
     replace_in(course.file, "\nreleased = false", "\npoints = 20")

@@ -147,4 +147,4 @@ def test_workers_check_the_whole_system(copy: Course, monkeypatch) -> None:
             "    result = MySystem('replicated-store', Raft='raft-log').check('adversary')\n"
             "print(seeds, result.passed, result.texts('note'))"
         )
-    assert printed == "[1, 2] True ()\n"
+    assert printed == "[1, 2] True []\n"
