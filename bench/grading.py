@@ -69,7 +69,7 @@ def graded(programs: Mapping[str, tuple[str, str]]) -> tuple[dict[str, Any], flo
         seconds = time.perf_counter() - began
     for student, grade in grades.items():
         if student.startswith("right") and (
-            grade["status"] != "ok" or any("search" in note for note in grade["notes"])
+            grade["status"] != "graded" or any("search" in note for note in grade["notes"])
         ):
             said = "; ".join([grade["message"], *grade["notes"]])
             print(
