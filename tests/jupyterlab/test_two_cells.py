@@ -10,7 +10,8 @@ GIVEN, SOLUTION = cells.read_sources(COURSE.lab("rpc").solved)
 PROGRAM = f"{GIVEN}\n{SOLUTION}\nStore.version = lambda: VERSION"
 ONE = "VERSION = 1"
 TWO = "VERSION = 2"
-CHECK = 'from labkit.course import check\nprint(check("rpc", part="store", seed=0).texts("warning"))'
+CHECK = """from labkit.course import check
+print(check("rpc", part="store", seed=0).texts("warning"))"""
 
 COMMAND = """async ([command, index, source]) => {
   const notebook = window.jupyterapp.shell.currentWidget.content;
