@@ -25,6 +25,7 @@ from labkit.authoring.parts import Adversary, Build, ModelCheckedPart, Part, Pro
 from labkit.authoring.run_kinds import REPEATED_ATTACKS, attack_models, is_old, is_wide
 from labkit.authoring.step_check import Repair, StepCheck
 from labkit.check import (
+    Amount,
     Call,
     Cause,
     Envelope,
@@ -71,6 +72,7 @@ __all__ = [
     "Action",
     "Activity",
     "Adversary",
+    "Amount",
     "Assumptions",
     "Attack",
     "Attempt",

@@ -28,7 +28,7 @@ from labkit.check.runs.past import Past
 from labkit.check.runs.rules import Rule, first_violation
 from labkit.check.runs.stalls import cite_stall
 from labkit.check.runs.steps import Call, Envelope, Fields, Step, encoded_size
-from labkit.engine.data.violation import Evidence
+from labkit.engine.data.violation import Amount, Evidence
 from labkit.engine.trace.state import ClusterState
 from labkit.errors import Undecided
 
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 __all__ = [
     "MODELS",
     "VIOLATED",
+    "Amount",
     "Call",
     "Cause",
     "ClusterState",
