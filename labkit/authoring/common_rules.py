@@ -9,6 +9,7 @@ from typing import Any
 
 from labkit.authoring.measure import describe_receivers
 from labkit.check import (
+    Amount,
     Call,
     Cause,
     Envelope,
@@ -239,7 +240,8 @@ def disk_limit(
             evidence.append(
                 cite(write, f"{step.node} writes {value_size:,} bytes to {largest_key!r}")
             )
-        return Violation(text, [step.node], hint, diagnosis="too-large", evidence=evidence)
+        amount = Amount.of_history(past.disk_sizes(step.node), allowed_bytes, "bytes")
+        return Violation(text, [step.node], hint, "too-large", evidence=evidence, amount=amount)
 
     return rule
 
@@ -277,9 +279,15 @@ def traffic_target(
                     f"the messages to and from {node} total {traffic[node]:,} bytes, but only "
                     f"{allowed_bytes:,} are allowed"
                 )
-                messages = [sent for sent in past.sent() if node in (sent.sender, sent.receiver)]
+                messages = [
+                    sent
+                    for sent in past.sent()
+                    if node in (sent.sender, sent.receiver) and sent.seq <= message.seq
+                ]
+                sizes = [(sent.time, sent.size) for sent in messages]
+                amount = Amount.of_sum(sizes, allowed_bytes, "bytes")
                 evidence = cite_traffic(messages, by_size=True)
-                return Violation(text, [node], hint, diagnosis="too-much", evidence=evidence)
+                return Violation(text, [node], hint, "too-much", evidence=evidence, amount=amount)
         return None
 
     return rule

@@ -1,5 +1,6 @@
 """The rules that many labs share."""
 
+import pickle
 from collections.abc import Callable
 
 import pytest
@@ -10,7 +11,7 @@ from labkit.authoring.common_rules import (
     shows_attributes,
     traffic_target,
 )
-from labkit.check import Rule
+from labkit.check import Amount, Past, Rule, encoded_size
 from labkit.errors import LabkitError
 
 
@@ -43,6 +44,48 @@ class Echo(Node):
     @on(Ping)
     def ping(self, msg: Ping, sender: str) -> Ping:
         return msg
+
+
+def test_the_disk_limit_reports_the_size_after_each_write() -> None:
+    class Hoarder(Node):
+        async def start(self) -> None:
+            # With 16 keys, the encoding of the disk gets a longer header.
+            for number in range(30):
+                await self.sleep(0.1)
+                self.disk[number] = "x" * number
+                self.disk["count"] = 100 * number
+                if number % 5 == 4:
+                    del self.disk[number - 1]
+
+    cluster = Cluster(Hoarder, size=1)
+    cluster.run(5.0)
+    violation = disk_limit(300)(cluster.trace)
+    assert violation is not None and violation.amount is not None
+    writes = [step for step in Past.of(cluster.trace, violation.seq).steps() if step.written]
+    sizes = [(step.time, Past.of(cluster.trace, step.seq).disk_size("n1")) for step in writes]
+    assert len(Past.of(cluster.trace, violation.seq).disk["n1"]) > 16
+    assert violation.amount == Amount(sizes[-1][1], 300, "bytes", sizes)
+    assert pickle.loads(pickle.dumps(violation)).amount == violation.amount
+
+
+def test_the_traffic_target_reports_the_bytes_up_to_the_first_excess() -> None:
+    class Chatty(Node):
+        def start(self) -> None:
+            if self.id == "n1":
+                for _ in range(5):
+                    self.send("n2", Ping())
+
+        @on(Ping)
+        def ping(self, msg: Ping, sender: str) -> None:
+            pass
+
+    cluster = Cluster(Chatty, size=2)
+    cluster.run(1.0)
+    size = encoded_size(Ping())
+    violation = traffic_target(2 * size)(cluster.trace)
+    assert violation is not None
+    history = [(0.0, size), (0.0, 2 * size), (0.0, 3 * size)]
+    assert violation.amount == Amount(3 * size, 2 * size, "bytes", history)
 
 
 @pytest.mark.parametrize(("value", "is_int"), [(1, True), (True, False), (None, False)])

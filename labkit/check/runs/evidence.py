@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from labkit.check.runs.steps import Call, Envelope, Step
 from labkit.engine.data.values import plain
-from labkit.engine.data.violation import Evidence, Violation
+from labkit.engine.data.violation import Amount, Evidence, Violation
 from labkit.engine.trace.descriptions import WAKES_UP, brief
 from labkit.engine.trace.state import Event
 from labkit.errors import LabkitError
@@ -122,8 +122,13 @@ class Cause(NamedTuple):
     evidence: Sequence[Evidence] = ()
 
     def violation(
-        self, message: str, nodes: Sequence[str], evidence: Sequence[Evidence] = ()
+        self,
+        message: str,
+        nodes: Sequence[str],
+        evidence: Sequence[Evidence] = (),
+        *,
+        amount: Amount | None = None,
     ) -> Violation:
         """Return a violation with this cause. The cause's evidence follows the given one."""
         facts = [*evidence, *self.evidence]
-        return Violation(message, nodes, self.hint, self.diagnosis, evidence=facts)
+        return Violation(message, nodes, self.hint, self.diagnosis, evidence=facts, amount=amount)

@@ -10,6 +10,7 @@ import pytest
 
 from labkit import Cluster, LabkitError, Message, Node, on
 from labkit.check import (
+    Amount,
     Evidence,
     Past,
     Rule,
@@ -177,6 +178,21 @@ def test_evidence_is_bounded_and_survives_pickling():
 def test_evidence_must_be_a_list_of_citations(evidence):
     with pytest.raises(LabkitError, match="Pass a flat list of citations"):
         Violation("wrong", evidence=evidence)
+
+
+@pytest.mark.parametrize("amount", [3, (3, 2, "bytes")])
+def test_an_amount_must_come_with_its_limit(amount):
+    with pytest.raises(LabkitError, match="together with its limit"):
+        Violation("wrong", amount=amount)
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [("3", 2, "bytes"), (3, None, "bytes"), (3, 2, [(0.1, 3)]), (3, 2, "bytes", [1, 2, 3])],
+)
+def test_an_amount_that_cannot_be_drawn_is_refused(arguments):
+    with pytest.raises(LabkitError, match="Pass two numbers, a unit"):
+        Amount(*arguments)
 
 
 def test_a_single_name_is_refused_where_a_list_of_names_is_expected():
