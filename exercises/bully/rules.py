@@ -8,7 +8,17 @@ from __future__ import annotations
 from collections import deque
 
 from labkit import Trace
-from labkit.authoring import Envelope, MessageCount, Past, Rule, Step, Violation, cite, cite_traffic
+from labkit.authoring import (
+    Amount,
+    Envelope,
+    MessageCount,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    cite,
+    cite_traffic,
+)
 from labkit.protocols.bully.invariants import rank
 
 from .diagnose import why_usurped
@@ -127,14 +137,18 @@ def _check_message_rate(past: Past, message: Envelope) -> Violation | None:
     send_times.append(past.now)
     while send_times[0] <= past.now - RATE_WINDOW:
         send_times.popleft()
-    if len(send_times) <= MAX_IDLE_MESSAGES * max(1, len(past.nodes) - 1):
+    limit = MAX_IDLE_MESSAGES * max(1, len(past.nodes) - 1)
+    if len(send_times) <= limit:
         return None
     text = (
         f"the nodes sent {len(send_times)} messages within {RATE_WINDOW:g} s, although all agree "
         "on the leader"
     )
     evidence = cite_traffic(past.sent(since=send_times[0]))
-    return Violation(text, [message.sender], diagnosis="too-frequent", evidence=evidence)
+    amount = Amount.of_count(send_times, limit, "messages")
+    return Violation(
+        text, [message.sender], diagnosis="too-frequent", evidence=evidence, amount=amount
+    )
 
 
 def election_messages(trace: Trace) -> MessageCount:

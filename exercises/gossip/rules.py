@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from labkit import Event
 from labkit.authoring import (
+    Amount,
     Call,
     Cause,
     Envelope,
@@ -356,7 +357,10 @@ def efficiency(target: Cost) -> Rule:
                 for message in past.sent()
                 if message.receiver in past.nodes and message.time <= last_call.time
             )
-            return Violation(text, diagnosis="messages", evidence=evidence, at=last_call)
+            amount = Amount(round(messages, 1), target.messages, "messages per operation")
+            return Violation(
+                text, diagnosis="messages", evidence=evidence, amount=amount, at=last_call
+            )
         median, longest = _median_and_longest_delay(past)
         finding = _check_delay("median", median, target.median)
         finding = finding or _check_delay("maximum", longest, target.maximum)
@@ -382,7 +386,10 @@ def _check_idle_rate(past: Past, target: Cost) -> Violation | None:
     hint = ""
     if sum(message.receiver not in past.up for message in messages) > len(messages) / 2:
         hint = "Most of them go to a replica that is down. For how long is it sent so much?"
-    return Violation(text, [], hint, "idle-messages", evidence=cite_traffic(messages))
+    amount = Amount(round(rate), limit, "messages per second")
+    return Violation(
+        text, [], hint, "idle-messages", evidence=cite_traffic(messages), amount=amount
+    )
 
 
 def _check_delay(statistic: str, delay: Delay, limit: float) -> Violation | None:
@@ -398,7 +405,9 @@ def _check_delay(statistic: str, delay: Delay, limit: float) -> Violation | None
         cite_read(read, element),
         cite(add, f"{add.client} sends {add.node} Add({element})", at_request=True),
     ]
-    return Violation(text, [read.node, add.node], diagnosis=statistic, evidence=evidence, at=read)
+    nodes = [read.node, add.node]
+    amount = Amount(round(seconds, 2), limit, "seconds")
+    return Violation(text, nodes, diagnosis=statistic, evidence=evidence, amount=amount, at=read)
 
 
 lean_traffic = Rule(
@@ -424,7 +433,8 @@ def repair_messages(past: Past) -> list[Envelope]:
 @lean_traffic.on_end
 def _check_repair_bytes(past: Past) -> Violation | None:
     messages = repair_messages(past)
-    byte_count = sum(message.size for message in messages)
+    sizes = [(message.time, message.size) for message in messages]
+    byte_count = sum(size for _, size in sizes)
     if byte_count < MAX_REPAIR_BYTES:
         return None
     text = (
@@ -432,13 +442,14 @@ def _check_repair_bytes(past: Past) -> Violation | None:
         f"{len(messages):,} messages; the target is under {MAX_REPAIR_BYTES:,} bytes"
     )
     evidence = cite_traffic(messages, by_size=True)
+    amount = Amount.of_sum(sizes, MAX_REPAIR_BYTES, "bytes")
     if _bytes_with_old_elements(past, messages) <= byte_count / 2:
-        return Violation(text, diagnosis="bytes", evidence=evidence)
+        return Violation(text, diagnosis="bytes", evidence=evidence, amount=amount)
     hint = (
         "Most of these bytes are in messages that carry elements from long before the partition. "
         "How could a replica find out what its peer lacks, and send only that?"
     )
-    return Violation(text, [], hint, "history", evidence=evidence)
+    return Violation(text, [], hint, "history", evidence=evidence, amount=amount)
 
 
 def _bytes_with_old_elements(past: Past, messages: list[Envelope]) -> int:

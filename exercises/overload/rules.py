@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from labkit import Trace
-from labkit.authoring import Envelope, Evidence, MessageCount, Past, Rule, Violation, cite
+from labkit.authoring import Amount, Envelope, Evidence, MessageCount, Past, Rule, Violation, cite
 
 CROWD = "crowd"
 SERVER = "server"
@@ -211,7 +211,8 @@ def _check_amplification(past: Past, message: Envelope) -> Violation | None:
     for recent_times in (order_times, attempt_times):
         while recent_times and recent_times[0].time < past.now - WINDOW:
             recent_times.popleft()
-    if len(attempt_times) <= MAX_AMPLIFICATION * len(order_times) + BURST:
+    limit = int(MAX_AMPLIFICATION * len(order_times)) + BURST
+    if len(attempt_times) <= limit:
         return None
 
     text = (
@@ -222,6 +223,8 @@ def _check_amplification(past: Past, message: Envelope) -> Violation | None:
     busiest, _ = Counter(map(order_number, attempt_times)).most_common(1)[0]
     repeats = [attempt for attempt in attempt_times if order_number(attempt) == busiest]
     evidence = [_cite_message(attempt) for attempt in dict.fromkeys([message, *repeats[:3]])]
+    nodes = [client, SERVER]
+    amount = Amount.of_count([attempt.time for attempt in attempt_times], limit, "requests")
     retry_count = len(attempt_times) - len(order_times)
     rejections = past.received(client, "Busy", since=past.now - WINDOW)
     if len(rejections) > retry_count / 2:
@@ -229,8 +232,8 @@ def _check_amplification(past: Past, message: Envelope) -> Violation | None:
             f"The server rejected {len(rejections)} of them. What limits retries after Busy while "
             "others succeed?"
         )
-        return Violation(text, [client, SERVER], hint, "retries-rejections", evidence=evidence)
-    return Violation(text, [client, SERVER], diagnosis="unlimited-retries", evidence=evidence)
+        return Violation(text, nodes, hint, "retries-rejections", evidence=evidence, amount=amount)
+    return Violation(text, nodes, diagnosis="unlimited-retries", evidence=evidence, amount=amount)
 
 
 # --- liveness
@@ -285,7 +288,8 @@ def _check_failures(past: Past, lossy: bool, share: float) -> Violation | None:
     begin, end = phases(past)[-1]
     placed_orders = [order for order in orders(past, begin, end) if order.lossy == lossy]
     failed_orders = [order for order in placed_orders if not order.in_time]
-    if len(failed_orders) <= CHANCE_FAILURES + share * len(placed_orders):
+    limit = int(CHANCE_FAILURES + share * len(placed_orders))
+    if len(failed_orders) <= limit:
         return None
 
     causes = [_failure_cause(past, order) for order in failed_orders]
@@ -306,7 +310,10 @@ def _check_failures(past: Past, lossy: bool, share: float) -> Violation | None:
         first_of_hop.setdefault((message.sender, message.receiver), message)
     evidence = [_cite_message(message) for message in reversed(first_of_hop.values())]
     hint = HINTS.get(cause, "")
-    return Violation(text, nodes, hint, cause, evidence=evidence, at=last_message.step)
+    amount = Amount(len(failed_orders), limit, "failed orders")
+    return Violation(
+        text, nodes, hint, cause, evidence=evidence, amount=amount, at=last_message.step
+    )
 
 
 availability.on_end(lambda past: _check_failures(past, lossy=False, share=MAX_FAILURE_SHARE))

@@ -8,6 +8,7 @@ from typing import NamedTuple
 import msgspec
 
 from labkit.authoring import (
+    Amount,
     Call,
     Cause,
     Envelope,
@@ -273,21 +274,23 @@ no_data_in_views = Rule(
 def _too_much_traffic(past: Past, message: Envelope) -> Violation | None:
     if SERVICE not in (message.sender, message.receiver):
         return None
-    sizes = past.memory  # the size of each distinct message, by its encoding
+    send_times = past.memory  # when each distinct message was first sent, by its encoding
     content = msgspec.msgpack.encode(message.fields)
-    if content in sizes:
+    if content in send_times:
         return None
-    sizes[content] = len(content)
-    total_bytes = sum(sizes.values())
+    send_times[content] = past.now
+    total_bytes = sum(map(len, send_times))
     if total_bytes <= VIEW_TRAFFIC_LIMIT:
         return None
     view = Views.of(past).current
-    if view is not None and total_bytes <= TRAFFIC_PER_VIEW * view.number:
+    view_count = 0 if view is None else view.number
+    limit = max(VIEW_TRAFFIC_LIMIT, TRAFFIC_PER_VIEW * view_count)
+    if total_bytes <= limit:
         return None
 
     text = (
-        f"the view service has sent and received {len(sizes)} distinct messages, {total_bytes:,} "
-        "bytes in total"
+        f"the view service has sent and received {len(send_times)} distinct messages, "
+        f"{total_bytes:,} bytes in total"
     )
     exchanged = past.sent(SERVICE) + past.sent(to=SERVICE)
     largest = max(exchanged, key=lambda envelope: envelope.size)
@@ -296,7 +299,9 @@ def _too_much_traffic(past: Past, message: Envelope) -> Violation | None:
         cite(message, f"{message.sender}'s {message.kind} exceeds the limit"),
     ]
     nodes = [message.sender, message.receiver]
-    return Violation(text, nodes, diagnosis="too-much", evidence=evidence)
+    sizes = [(time, len(encoding)) for encoding, time in send_times.items()]
+    amount = Amount.of_sum(sizes, limit, "bytes")
+    return Violation(text, nodes, diagnosis="too-much", evidence=evidence, amount=amount)
 
 
 few_lookups = Rule(
@@ -320,15 +325,17 @@ def _too_many_lookups(past: Past, call: Call) -> Violation | None:
     receivers = [message.receiver for message in past.sent(clerk, since=since)]
     lookup_count = receivers.count(SERVICE)
     request_count = sum(is_server(id) for id in receivers if id in past.nodes)
-    if lookup_count <= MAX_LOOKUP_RATIO * request_count:
+    limit = int(MAX_LOOKUP_RATIO * request_count)
+    if lookup_count <= limit:
         return None
     text = (
         f"within a second, {clerk} sent {lookup_count} messages to the view service, and "
         f"{request_count} to servers"
     )
     hint = "Does the clerk remember the primary? How often does it look it up again?"
+    lookups = past.sent(clerk, to=SERVICE, since=since)
     evidence = [
-        cite(lookup, f"{clerk} sends the view service {lookup.kind}")
-        for lookup in past.sent(clerk, to=SERVICE, since=since)[-2:]
+        cite(lookup, f"{clerk} sends the view service {lookup.kind}") for lookup in lookups[-2:]
     ]
-    return Violation(text, [clerk, SERVICE], hint, "too-many", evidence=evidence)
+    amount = Amount.of_count([lookup.time for lookup in lookups], limit, "lookups")
+    return Violation(text, [clerk, SERVICE], hint, "too-many", evidence=evidence, amount=amount)

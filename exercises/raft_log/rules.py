@@ -7,11 +7,12 @@ Source: Ongaro and Ousterhout 2014, sections 5.3, 5.4 and 8, and Figure 2.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import Any
 
 from labkit.authoring import (
+    Amount,
     Cause,
     Envelope,
     Evidence,
@@ -722,23 +723,24 @@ fast_repair = Rule(
     "Fast repair",
     f"A follower rejects a leader's entries at most {MAX_REJECTIONS} times before its log changes.",
     "cost",
-    memory=Counter,  # the rejections for each (leader, follower)
+    memory=lambda: defaultdict(list),  # the times of the rejections for each (leader, follower)
 )
 
 
 @fast_repair.on_change("log")
 def _reset_rejections(past: Past, step: Step) -> None:
     for leader in past.nodes:
-        past.memory[leader, step.node] = 0
+        past.memory.pop((leader, step.node), None)
 
 
 @fast_repair.on_send("Appended")
 def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
     leader = reply.receiver
     follower = reply.sender
+    rejection_times = past.memory[leader, follower]
     if not reply["success"]:
-        past.memory[leader, follower] += 1
-    rejection_count = past.memory[leader, follower]
+        rejection_times.append(past.now)
+    rejection_count = len(rejection_times)
     if rejection_count <= MAX_REJECTIONS:
         return None
 
@@ -766,7 +768,8 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
             f"{leader} has tried {len(positions)} positions. Can a rejection tell it where to "
             "resume: at the end of a short log, or before all entries of a conflicting term?"
         )
-    return Violation(text, [leader, follower], hint, evidence=evidence)
+    amount = Amount.of_count(rejection_times, MAX_REJECTIONS, "rejections")
+    return Violation(text, [leader, follower], hint, evidence=evidence, amount=amount)
 
 
 # This is a cost, like slow repairs, and no bug: the Raft of Figure 2, which waits for the next
@@ -815,7 +818,9 @@ no_resending = Rule(
     "Idle traffic",
     "An idle leader does not keep sending a follower what that follower has already.",
     "cost",
-    memory=Counter,  # how often a leader has sent a follower the entries after an index
+    memory=lambda: defaultdict(
+        list
+    ),  # when a leader has sent a follower the entries after an index
 )
 
 
@@ -830,15 +835,17 @@ def _keeps_resending(past: Past, message: Envelope) -> Violation | None:
 
     idle_period = (past.state[leader]["term"], past.period.since, len(past.calls))
     transfer = (leader, follower, idle_period, hash_key(message.fields.get("previous_index")))
-    past.memory[transfer] += 1
-    if past.memory[transfer] <= MAX_REPEATS:
+    send_times = past.memory[transfer]
+    send_times.append(past.now)
+    if len(send_times) <= MAX_REPEATS:
         return None
     text = (
         f"{follower} has {leader}'s whole log, but {leader} has sent it {message.kind} with "
-        f"{message.size:,} bytes {past.memory[transfer]} times"
+        f"{message.size:,} bytes {len(send_times)} times"
     )
     evidence = [
         cite(message, f"{leader} sends {follower} {message.kind} once more"),
         *cite_stall(past, leader, kind=message.kind, to=follower),
     ]
-    return Violation(text, [leader, follower], evidence=evidence)
+    amount = Amount.of_count(send_times, MAX_REPEATS, "copies")
+    return Violation(text, [leader, follower], evidence=evidence, amount=amount)

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from labkit.authoring import (
+    Amount,
     Cause,
     Envelope,
     Evidence,
@@ -413,7 +414,7 @@ short_log = Rule(
 @short_log.on_change("applied")
 def _log_too_long(past: Past, step: Step) -> Violation | None:
     last_applied = _last_applied(step.after)
-    applied_in_log = last_applied - step.after["discarded"]
+    applied_in_log = _applied_in_log(step.after)
     if applied_in_log <= LOG_LIMIT:
         return None
     text = (
@@ -424,4 +425,16 @@ def _log_too_long(past: Past, step: Step) -> Violation | None:
         cite_change(step, "log", f"applies index {last_applied}"),
         *_cite_compaction(past, step.node, step.seq),
     ]
-    return Violation(text, [step.node], diagnosis="too-long", evidence=evidence)
+    history = [
+        (own.time, _applied_in_log(own.after))
+        for own in past.steps(step.node)
+        if "applied" in own.changed or "discarded" in own.changed
+    ]
+    amount = Amount.of_history(history, LOG_LIMIT, "applied entries")
+    return Violation(text, [step.node], diagnosis="too-long", evidence=evidence, amount=amount)
+
+
+def _applied_in_log(state: Fields) -> int:
+    """Return how many of the entries that a server has applied are still in its log."""
+    discarded: int = state["discarded"]
+    return max(0, _last_applied(state) - discarded)

@@ -12,6 +12,7 @@ from hashlib import sha256
 from typing import Any, NamedTuple
 
 from labkit.authoring import (
+    Amount,
     Call,
     Cause,
     Envelope,
@@ -324,7 +325,9 @@ def _too_many_queries(past: Past, last_read: Call) -> Violation | None:
         f"{len(reads)} requests. Only {allowed_count} are allowed"
     )
     hint = "Does a clerk keep the configuration? When does it query the controller again?"
-    return Violation(text, [last_read.node], hint, "too-high", evidence=cite_traffic(queries))
+    evidence = cite_traffic(queries)
+    amount = Amount.of_count([query.time for query in queries], allowed_count, "messages")
+    return Violation(text, [last_read.node], hint, "too-high", evidence=evidence, amount=amount)
 
 
 def _is_sent_during(message: Envelope, call: Call) -> bool:

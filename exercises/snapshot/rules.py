@@ -17,6 +17,7 @@ from itertools import permutations
 from typing import Any, Literal, NamedTuple
 
 from labkit.authoring import (
+    Amount,
     Call,
     Cause,
     Envelope,
@@ -632,13 +633,7 @@ def _count_snapshot(past: Past, call: Call) -> None:
 def _check_overhead(past: Past, message: Envelope) -> Violation | None:
     if message.receiver not in past.nodes:
         return None
-    size = message.size
-    request = message.cause
-    if message.step and request and request.sender not in past.nodes:
-        is_payment = _transfer(message.step, request) is message
-        if is_payment:
-            size = max(0, size - TRANSFER_BYTES)
-
+    size = _overhead_of(past, message)
     limit = len(past.nodes) * (SETUP_BYTES + SNAPSHOT_BYTES * past.memory["snapshots"])
     for branch in (message.sender, message.receiver):
         past.memory[branch] += size
@@ -653,5 +648,25 @@ def _check_overhead(past: Past, message: Envelope) -> Violation | None:
                 if branch in (sent.sender, sent.receiver) and sent.receiver in past.nodes
             ]
             evidence = cite_traffic(messages, by_size=True)
-            return Violation(text, [branch], diagnosis="too-much", evidence=evidence)
+            # A message from a branch to itself counts twice.
+            sizes = [
+                (sent.time, _overhead_of(past, sent))
+                for sent in messages
+                for endpoint in (sent.sender, sent.receiver)
+                if endpoint == branch and sent.seq < message.seq
+            ]
+            earlier = Amount.of_sum(sizes, limit, "bytes")
+            history = [*earlier.history, (past.now, past.memory[branch])]
+            amount = Amount.of_history(history, limit, "bytes")
+            return Violation(text, [branch], diagnosis="too-much", evidence=evidence, amount=amount)
     return None
+
+
+def _overhead_of(past: Past, message: Envelope) -> int:
+    """Return the bytes of a message, without those that the transfer of a payment may take."""
+    request = message.cause
+    if message.step and request and request.sender not in past.nodes:
+        is_payment = _transfer(message.step, request) is message
+        if is_payment:
+            return max(0, message.size - TRANSFER_BYTES)
+    return message.size

@@ -5,13 +5,14 @@ The tasks: reliable broadcast, an attack on FIFO broadcast, and Lamport's total 
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from itertools import pairwise, permutations
 from typing import Any
 
 from labkit import Cluster, Trace
 from labkit.authoring import (
+    Amount,
     Envelope,
     Evidence,
     Part,
@@ -92,18 +93,22 @@ def _find_surplus_delivery(past: Past, step: Step) -> Violation | None:
     return None
 
 
-copies_end = Rule("Cost", "A phone does not keep sending the same post.", "cost", memory=Counter)
+copies_end = Rule(
+    "Cost", "A phone does not keep sending the same post.", "cost", memory=lambda: defaultdict(list)
+)
 
 
 @copies_end.on_send("Post")
 def _find_endless_copies(past: Past, copy: Envelope) -> Violation | None:
     post_on_link = (copy.sender, copy.receiver, copy["origin"], copy["number"])
-    past.memory[post_on_link] += 1
-    if past.memory[post_on_link] <= MAX_COPIES_PER_LINK:
+    send_times = past.memory[post_on_link]
+    send_times.append(past.now)
+    if len(send_times) <= MAX_COPIES_PER_LINK:
         return None
     text = f"{copy.sender} sends {copy.receiver} the same post over {MAX_COPIES_PER_LINK} times"
     hint = "The links are reliable, so once is enough"
-    return Violation(text, [copy.sender], hint, evidence=[cite(copy, text)])
+    amount = Amount.of_count(send_times, MAX_COPIES_PER_LINK, "copies")
+    return Violation(text, [copy.sender], hint, evidence=[cite(copy, text)], amount=amount)
 
 
 all_deliver = Rule(

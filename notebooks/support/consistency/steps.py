@@ -11,6 +11,7 @@ from typing import Any
 from labkit import Trace
 from labkit.authoring import (
     Activity,
+    Amount,
     Call,
     Part,
     Past,
@@ -294,7 +295,8 @@ def _find_slow_read(past: Past, read: Call) -> Violation | None:
         f"{read.client}'s read in {read.node.title()} takes {seconds:.1f} s, although no write is "
         "in progress"
     )
-    return Violation(text, [read.node], evidence=[cite(read, describe_call(read))])
+    amount = Amount(round(seconds, 1), LOCAL_REPLY_TIME, "seconds")
+    return Violation(text, [read.node], evidence=[cite(read, describe_call(read))], amount=amount)
 
 
 all_answered = Rule("Progress", "Every request is answered.", "liveness")

@@ -9,6 +9,7 @@ from itertools import product
 
 from labkit import Trace
 from labkit.authoring import (
+    Amount,
     Call,
     Envelope,
     Evidence,
@@ -272,7 +273,8 @@ def _find_slow_write(past: Past, call: Call) -> Violation | None:
         f"a write at {call.node} takes {1000 * seconds:.0f} ms, although that group's interval is "
         f"only {1000 * width:.0f} ms wide"
     )
-    return Violation(text, [call.node], evidence=[cite(call, _describe_write(call))])
+    amount = Amount(round(1000 * seconds), round(1000 * (width + WAIT_SLACK)), "ms")
+    return Violation(text, [call.node], evidence=[cite(call, _describe_write(call))], amount=amount)
 
 
 def report_waits(trace: Trace) -> str:

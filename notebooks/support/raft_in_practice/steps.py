@@ -11,6 +11,7 @@ from typing import Any
 
 from labkit import Cluster, Fault, Trace
 from labkit.authoring import (
+    Amount,
     Part,
     Past,
     Rule,
@@ -98,11 +99,17 @@ tidied_up = Rule("Log compaction", f"The log holds at most {MAX_LOG_LENGTH} orde
 def _find_long_log(past: Past, step: Step) -> Violation | None:
     log_length = len(step.after["log"] or ())
     if log_length > MAX_LOG_LENGTH:
+        history = [
+            (own.time, len(own.after["log"] or ()))
+            for own in past.steps(step.node)
+            if "log" in own.changed
+        ]
         return Violation(
             f"The log holds {log_length} orders",
             ["till"],
             "Empty both self.log and the log on the disk",
             evidence=[cite(step, f"the log grows to {log_length} orders", attribute="log")],
+            amount=Amount.of_history(history, MAX_LOG_LENGTH, "orders"),
         )
     return None
 
