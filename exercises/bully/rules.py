@@ -144,7 +144,8 @@ def _check_message_rate(past: Past, message: Envelope) -> Violation | None:
         f"the nodes sent {len(send_times)} messages within {RATE_WINDOW:g} s, although all agree "
         "on the leader"
     )
-    evidence = cite_traffic(past.sent(since=send_times[0]))
+    messages = [sent for sent in past.sent(since=send_times[0]) if sent.seq <= message.seq]
+    evidence = cite_traffic(messages)
     amount = Amount.of_count(send_times, limit, "messages")
     return Violation(
         text, [message.sender], diagnosis="too-frequent", evidence=evidence, amount=amount
