@@ -178,16 +178,18 @@ def cite_traffic(messages: Iterable[Envelope], *, by_size: bool = False) -> list
     evidence = []
     for kind, cost in Counter(costs).most_common(_MAX_CITED_KINDS):
         group = messages_by_kind[kind]
-        if by_size:
+        if len(group) == 1:
+            (example,) = group
+            share = f"with {cost:,} bytes" if by_size else "only once"
+        elif by_size:
             example = max(group, key=lambda message: message.size)
-            share = f"has {example.size:,} bytes. All {len(group):,} like it total {cost:,}"
+            share = f"the largest of {len(group):,} ({example.size:,} of their {cost:,} bytes)"
         else:
             example = group[-1]
             receivers = describe_receivers(Counter(message.receiver for message in group))
-            share = f"is the last of {cost:,} like it ({receivers})"
-        evidence.append(
-            cite(example, f"{kind} from {example.sender} to {example.receiver} {share}")
-        )
+            share = f"the last of {cost:,} ({receivers})"
+        text = f"{example.sender} sends {kind} to {example.receiver}, {share}"
+        evidence.append(cite(example, text))
     return evidence
 
 

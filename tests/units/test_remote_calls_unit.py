@@ -41,7 +41,7 @@ class DeduplicatingShop(Shop):
 
 @pytest.mark.usefixtures("slow")
 def test_the_evidence_against_a_silent_shop_is_a_retry_that_arrived():
-    assert "and sends ann nothing" in judge("remote-calls", "once", IGNORES_RETRIES).html
+    assert "and no reply follows" in judge("remote-calls", "once", IGNORES_RETRIES).html
 
 
 @pytest.mark.usefixtures("slow")

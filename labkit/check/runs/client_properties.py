@@ -168,7 +168,7 @@ def answers_linearizable(
         reply = later_replies[index]
         violation = check_prefix(trace, reply.seq) or violation
         nodes = tuple(dict.fromkeys((*violation.nodes, str(reply.node))))
-        last_fact = cite(reply, f"{describe(reply)}, after which no explanation is left")
+        last_fact = cite(reply, f"{describe(reply)}, and now no order of the calls fits")
         evidence = [*violation.evidence, last_fact]
         return replace(violation, seq=reply.seq, time=reply.time, nodes=nodes, evidence=evidence)
 

@@ -88,7 +88,7 @@ def describe_step(step: Step) -> str:
     if step.cause == "boot":
         return f"{step.node} boots"
     if step.timer:
-        return f"{step.node} handles its timer {step.timer}"
+        return f"{step.node} runs {step.timer}() on a timer"
     return f"{step.node} {WAKES_UP}"
 
 

@@ -331,7 +331,7 @@ def _needless_deposal(past: Past, step: Step, seconds: float) -> Violation | Non
                 f"new fault has occurred for {past.stable_for:.1f} s"
             )
             cause = unseated(past, step, leader)
-            evidence = [cite(step, f"{describe_step(step)}, and {node} {action}", attribute="term")]
+            evidence = [cite(step, f"{describe_step(step)}, and {action}", attribute="term")]
             evidence += cause.evidence
             if node != leader:
                 evidence.append(past.cite(leader, "role", f"{leader} becomes the leader"))

@@ -213,7 +213,7 @@ def stall(request: Message, cut: tuple[str, str] | None = None) -> list[str]:
 def test_a_stall_cites_a_request_that_is_not_answered():
     assert stall(Write(1)) == [
         "c1 sends Write(value=1) to n1, and is still waiting",
-        "n1 receives Write(value=1) from c1, and sends c1 nothing in the remaining 1.0 s",
+        "n1 receives Write(value=1) from c1, and no reply follows",
     ]
 
 
@@ -228,14 +228,7 @@ def test_a_reply_to_another_request_is_not_mistaken_for_the_missing_one():
     cluster = Cluster(Caller, size=2)
     cluster.run(1.0)
     (fact,) = texts(cite_stall(Past.of(cluster.trace), "n1", kind="Write"))
-    assert "sends n1 nothing but replies to other messages" in fact
-
-
-def test_a_request_that_has_only_just_arrived_is_not_said_to_be_ignored_for_long():
-    cluster = Cluster(Proxy, size=2)
-    cluster.client("c1").invoke("n1", Write(1), timeout=None)
-    cluster.run(0.05)
-    assert texts(cite_stall(Past.of(cluster.trace), "c1"))[-1].endswith("nothing in that step")
+    assert fact == "n2 receives Write(value=1) from n1, and no reply follows"
 
 
 @pytest.mark.parametrize("memory", [dict, partial(defaultdict, int)])
@@ -263,10 +256,7 @@ def test_a_stall_is_followed_to_the_message_that_is_lost_or_ignored():
         "n2 receives Read() from n1, and answers with Reply",
         "Reply(value=7) from n2 to n1 is lost: the link is cut",
     ]
-    assert stall(Read())[-1] == (
-        "n1 receives Reply(value=7) from n2, and neither sends anything nor changes a public "
-        "attribute"
-    )
+    assert stall(Read())[-1] == "n1 receives Reply(value=7) from n2, with no visible effect"
 
 
 def stall_with_loss(program, first: Message, second: Message, lossy_link, waiting) -> list[str]:
@@ -282,7 +272,7 @@ def stall_with_loss(program, first: Message, second: Message, lossy_link, waitin
 
 def test_a_lost_retry_is_cited_after_the_attempt_that_got_no_answer():
     assert stall_with_loss(Proxy, Write(1), Write(1), ("c1", "n1"), waiting="c1")[1:] == [
-        "n1 receives Write(value=1) from c1, and sends c1 nothing in the remaining 2.0 s",
+        "n1 receives Write(value=1) from c1, and no reply follows",
         "Write(value=1) from c1 to n1 is lost: the network dropped it",
     ]
 
@@ -290,7 +280,7 @@ def test_a_lost_retry_is_cited_after_the_attempt_that_got_no_answer():
 @pytest.mark.parametrize("lossy_link", [("n1", "n2"), ("n2", "n1")])
 def test_a_lost_retry_is_cited_after_the_attempt_whose_answer_was_ignored(lossy_link):
     *_, ignored, lost = stall_with_loss(Proxy, Read(), Read(), lossy_link, waiting="n1")
-    assert ignored.startswith("n1 receives Reply(value=7) from n2, and neither sends")
+    assert ignored.startswith("n1 receives Reply(value=7) from n2, with no visible effect")
     assert "is lost" in lost
 
 
@@ -330,7 +320,7 @@ def test_an_attempt_from_before_the_period_in_question_is_not_cited():
 @pytest.mark.parametrize("peer", ["n2", "n3"])
 def test_a_lost_retry_of_a_broadcast_does_not_hide_the_ignored_answer(peer):
     facts = texts(cite_stall(polls_with_lost_retry(to=peer), "n1"))
-    assert any(f"Reply(value=7) from {peer}, and neither sends" in fact for fact in facts)
+    assert any(f"Reply(value=7) from {peer}, with no visible effect" in fact for fact in facts)
 
 
 @pytest.mark.parametrize(
@@ -360,7 +350,7 @@ def test_an_unserved_client_and_an_unmet_expectation_cite_the_stall():
     for workload in (keep_asking, expect_reply):
         experiment = Experiment(Proxy, workload, [clients_served()], SystemModel(), as_written=True)
         evidence = experiment.run(Plan(seed=0)).violation.evidence
-        assert "n1 receives Write(value=1) from c1, and sends c1 nothing" in evidence[1].text
+        assert "n1 receives Write(value=1) from c1, and no reply follows" in evidence[1].text
 
 
 def test_a_stale_read_cites_the_later_write_and_the_write_of_its_value():
@@ -405,7 +395,7 @@ def test_the_node_is_the_subject_of_a_step_that_a_timer_begins():
 
     cluster = Cluster(Ticker, size=1)
     cluster.run(1.0)
-    assert describe_step(Past.of(cluster.trace).steps("n1")[-1]) == "n1 handles its timer tick"
+    assert describe_step(Past.of(cluster.trace).steps("n1")[-1]) == "n1 runs tick() on a timer"
 
 
 def test_a_misspelt_waiting_party_is_refused():
