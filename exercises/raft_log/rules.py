@@ -818,9 +818,8 @@ no_resending = Rule(
     "Idle traffic",
     "An idle leader does not keep sending a follower what that follower has already.",
     "cost",
-    memory=lambda: defaultdict(
-        list
-    ),  # when a leader has sent a follower the entries after an index
+    # The times at which a leader has sent a follower the entries after an index.
+    memory=lambda: defaultdict(list),
 )
 
 
