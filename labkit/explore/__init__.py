@@ -19,7 +19,6 @@ from labkit.engine.stdlib.quiet import noticing
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples import last_failure
 from labkit.explore.counterexamples.counterexample import Counterexample
-from labkit.explore.counterexamples.explanation import ListedStep
 from labkit.explore.counterexamples.muted_output import is_worth_repeating, output_note, run_aloud
 from labkit.explore.runs.experiment import DEFAULT_MODEL, DEFAULT_STEPS, Experiment, Plan
 from labkit.explore.runs.programs import Program
@@ -49,6 +48,7 @@ from labkit.explore.searches.progress import Progress
 from labkit.explore.searches.randomized import randomized
 from labkit.explore.searches.report import Report
 from labkit.explore.searches.retrying import retry
+from labkit.tracing.diagram import ListedStep
 
 __all__ = [
     "DEFAULT_MODEL",

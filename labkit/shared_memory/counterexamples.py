@@ -10,12 +10,12 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from labkit.explore.counterexamples.counterexample import Counterexample
-from labkit.explore.counterexamples.explanation import ListedStep
 from labkit.explore.counterexamples.picture import picture_of_events
 from labkit.explore.counterexamples.presentation import Presentation
 from labkit.shared_memory.display import counterexample_test
 from labkit.shared_memory.execution import Execution
 from labkit.shared_memory.graph import CRASH
+from labkit.tracing.diagram import Diagram, ListedStep
 
 
 def as_counterexample(run: Execution, rerun: Callable[[], Execution]) -> Counterexample:
@@ -39,6 +39,7 @@ def as_counterexample(run: Execution, rerun: Callable[[], Execution]) -> Counter
             time=None,
             node=f"p{row.process}",
             text=row.text,
+            captions=(f"p{row.process} {row.text}",),
             is_fault=row.kind == CRASH,
         )
         for number, row in enumerate(run.rows, 1)
@@ -50,7 +51,7 @@ def as_counterexample(run: Execution, rerun: Callable[[], Execution]) -> Counter
             f"{len(steps) - run.loop} that repeats forever"
         )
     account = Presentation(
-        steps=steps,
+        diagram=Diagram(steps=steps),
         length=len(steps),
         original_length=len(steps),
         summary=summary,

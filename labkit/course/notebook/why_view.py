@@ -20,8 +20,7 @@ from labkit.display import STYLE, Card, markup
 from labkit.engine.stdlib import debuggers
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample_view import (
-    evidence_html,
-    replay_html,
+    diagram_html,
     sentence,
     verdict_html,
     with_code,
@@ -111,9 +110,8 @@ _RUN = """
 <div class="said violated">
   <strong>{{ message|safe }}</strong>
   {% if differs %} (This is the note's run, shortened.){% endif %}
-  {{ evidence|safe }}
 </div>
-{{ replay|safe }}
+{{ diagram|safe }}
 <div class="why">Violated: <b>{{ violation.property }}</b>. {{ statement|safe }}</div>
 """
 
@@ -236,8 +234,7 @@ def run_html(search: RemovalSearch, note: Note) -> str:
         message=with_code(sentence(violation.message, counterexample.picture["nodes"])),
         statement=with_code(violation.statement),
         differs=violation.message != note.violation.message,
-        evidence=evidence_html(counterexample),
-        replay=replay_html(counterexample),
+        diagram=diagram_html(counterexample),
     )
     return verdict_html(body)
 

@@ -128,6 +128,11 @@ def reword_twins(text: str) -> str:
     return re.sub(r"(?<=\w)''s\b", "'s twin's", text)
 
 
+def with_short_decimals(text: str) -> str:
+    """Cut the long decimals in a text for display: 2.0164485696 becomes "2.016…"."""
+    return re.sub(r"(\d\.\d{3})\d{4,}\b", r"\1…", text)
+
+
 def id_list(ids: Sequence[str], most: int = 6) -> str:
     """Join node ids as "n1, n2", abbreviating a list of more than `most`."""
     if len(ids) <= most:

@@ -33,10 +33,13 @@ def folded_guide_html() -> str:
     import mistune  # A late import keeps `import labkit.explore` fast.
 
     class WithoutLinks(mistune.HTMLRenderer):
-        """Renders a link as its text, because the other pages are not at hand."""
+        """Renders a link as its text, and no image, because other files are not at hand."""
 
         def link(self, text: str, url: str, title: str | None = None) -> str:
             return text
+
+        def image(self, text: str, url: str, title: str | None = None) -> str:
+            return ""
 
     page = installed_page()
     if page is None:

@@ -7,19 +7,23 @@ from typing import Any
 
 from labkit.check.histories.runner import collector_paused
 from labkit.check.runs.invariants import Violation
-from labkit.explore.counterexamples.explanation import Explanation, ListedStep, explain
+from labkit.engine.trace.descriptions import count_of
+from labkit.explore.counterexamples.explanation import explain
+from labkit.explore.counterexamples.failing_run import FailingRun
 from labkit.explore.counterexamples.picture import debugger_picture
+from labkit.explore.counterexamples.run_faults import faults_of
 from labkit.explore.runs.experiment import Run
 from labkit.explore.runs.schedule import Schedule
 from labkit.explore.shrinking.causes import CausalPast
 from labkit.tracing import Recording, recording_of
+from labkit.tracing.diagram import Diagram
 
 
 @dataclass(frozen=True, kw_only=True)
 class Presentation:
-    """The steps and the picture of a counterexample. `Counterexample` describes the attributes."""
+    """The diagram and the picture of a `Counterexample`, which describes the attributes."""
 
-    steps: tuple[ListedStep, ...]
+    diagram: Diagram
     length: int
     original_length: int
     summary: str
@@ -38,34 +42,34 @@ def presentation_of(
         recording: The run's steps, if it was traced.
         original: The run from which it was shrunk, if it was.
     """
-    recording = recording or recording_of(run.trace)
-    explanation = explain(recording, run.trace, violation)
+    failing_run = FailingRun(recording or recording_of(run.trace), run.trace, violation)
+    faults = faults_of(failing_run)
+    diagram = explain(failing_run, faults)
+    shown_numbers = {step.number for step in diagram.steps}
+    summary = f"{_origin(run, original)}: {len(diagram.steps)} of "
+    summary += count_of(len(failing_run.steps), "step")
+    if hidden_count := sum(fault.step.number not in shown_numbers for fault in faults):
+        summary += f", without {hidden_count:,} of the faults"
+
     past = CausalPast(run.trace, violation)
     original_past = past
     if original is not None and original.violation is not None:
         original_past = CausalPast(original.trace, original.violation)
     return Presentation(
-        steps=explanation.steps,
+        diagram=diagram,
         length=len(past.steps),
         original_length=len(original_past.steps),
-        summary=_summary(run, explanation, original),
-        picture=debugger_picture(recording, run.trace, violation, explanation),
+        summary=summary,
+        picture=debugger_picture(failing_run, diagram),
     )
 
 
-def _summary(run: Run, explanation: Explanation, original: Run | None) -> str:
+def _origin(run: Run, original: Run | None) -> str:
+    if isinstance(run.plan.schedule, Schedule):
+        return "Found by exhaustive search"
     origin = f"Seed {run.plan.seed}"
     # Shrinking may have replaced the scenario by a script, which draws nothing.
     if workload := (original or run).trace.workload:
         numbers = ", ".join(f"{name}={round(number, 3):g}" for name, number in workload.items())
         origin += f" ({numbers})"
-    if isinstance(run.plan.schedule, Schedule):
-        origin = "Found by exhaustive search"
-    elif original is not None:
-        origin += ", shrunk"
-    total = "1 step" if explanation.total == 1 else f"{explanation.total:,} steps"
-    if explanation.unlisted_faults:
-        total += f", without {explanation.unlisted_faults:,} of its faults"
-    if len(explanation.steps) < explanation.total:
-        return f"{origin}, {len(explanation.steps)} of {total}"
-    return f"{origin}, {total}"
+    return origin if original is None else f"{origin}, shrunk"

@@ -8,8 +8,13 @@ from typing import TYPE_CHECKING
 
 from labkit.check.histories.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED
 from labkit.display import markup
-from labkit.explore.counterexamples.counterexample_view import story_html, verdict_html, with_code
-from labkit.explore.counterexamples.presentation import presentation_of
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.counterexamples.counterexample_view import (
+    counterexample_html,
+    story_html,
+    verdict_html,
+    with_code,
+)
 
 if TYPE_CHECKING:
     from labkit.explore.runs.experiment import Run
@@ -41,12 +46,11 @@ def report_html(report: Report) -> str:
 
 
 def run_html(run: Run) -> str:
-    """Return a run's verdict and its replay, which stops at the violation if there is one."""
+    """Return a run's verdict, and its diagram if it fails or else its replay."""
     from labkit.view.replay import Replay
 
     if run.violation is not None:
-        picture = presentation_of(run, run.violation).picture
-        return _outcome_html(VIOLATED, run.violation.property, Replay(picture).fragment())
+        return counterexample_html(Counterexample(violation=run.violation, run=run))
     replay = Replay(run.trace).fragment()
     if run.undecided:
         return _outcome_html(UNKNOWN, f"Undecided: {run.undecided}", replay)

@@ -70,7 +70,7 @@ function setHeight(holder, pixels) {
 }
 
 /**
- * Let a debugger and the verdict above it fill the notebook's window. Without such a window in
+ * Let a debugger and the buttons that have opened it fill the notebook's window. Without such a window in
  * sight, the debugger keeps its estimated height.
  * @param {HTMLElement} holder
  */
@@ -80,11 +80,8 @@ function fitDebugger(holder) {
     holder.style.setProperty("--measured", "calc(var(--high) + var(--more))");
     return;
   }
-  // A lab's track of stages is an output of its own, and belongs to the verdict below it.
-  const track = holder.closest(".jp-OutputArea")?.querySelector(".lk-track");
-  const verdict = holder.closest(".labkit-result details") ?? track ??
-    holder.closest(".labkit-result") ?? holder;
-  const above = holder.getBoundingClientRect().top - verdict.getBoundingClientRect().top;
+  const doors = holder.closest(".lk-failure")?.querySelector(".lkf-doors") ?? holder;
+  const above = holder.getBoundingClientRect().top - doors.getBoundingClientRect().top;
   const room = windowHeight - above - REPLAY_MARGIN;
   setHeight(holder, clamp(room, MIN_DEBUGGER_HEIGHT, MAX_DEBUGGER_HEIGHT));
 }

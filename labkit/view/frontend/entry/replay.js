@@ -50,12 +50,12 @@ function followHostTheme(root) {
 /**
  * Tell the host the player's height whenever it changes, so that it can fit the iframe (host.js).
  * @param {HTMLElement} root
- * @param {{fillsFrame: boolean}} options A debugger has no height of its own, and leaves it to the
- *   host.
  */
-function reportHeight(root, { fillsFrame }) {
+function reportHeight(root) {
   const report = () => {
     if (isFullScreen(root)) return;
+    // A debugger has no height of its own, and leaves it to the host.
+    const fillsFrame = root.classList.contains("lk-debugging");
     window.parent.postMessage({ labkit: "height", pixels: root.scrollHeight, fillsFrame }, "*");
   };
   watchSize(root, report);
@@ -120,7 +120,7 @@ class RecordingPlayer extends Player {
   _openAt({ seq, time }) {
     const record = this.debugger?.record;
     const opensAtViolation = record?.violation && seq === record.violation.seq;
-    if (opensAtViolation) this.debugger.select(record.firstShownStep.number);
+    if (opensAtViolation) this.debugger.select(record.openingStep.number);
     else if (seq !== null) this.goTo(seq);
     else this.seek(time);
   }
@@ -142,21 +142,49 @@ async function main() {
     connectToVsCode(root);
   }
 
-  const player = new RecordingPlayer(root, recording);
+  let player = new RecordingPlayer(root, recording);
+  const savedSteps = player.debugger?.record;
   if (isInIframe) {
-    reportHeight(root, { fillsFrame: Boolean(player.debugger) });
-    offerTakeOver(player);
+    reportHeight(root);
+    offerTakeOver(() => player);
   }
+
+  /**
+   * Show a step of a failing run, in the debugger or in an animation with captions and a timeline.
+   * @param {{step: number | null, view: string}} choice Without a step, the animation plays.
+   */
+  const showStep = ({ step, view }) => {
+    const wantsDebugger = view === "debugger";
+    if (wantsDebugger !== Boolean(player.debugger)) {
+      player.dispose();
+      const animation = { ...recording, debugger: null, layout: "full" };
+      player = new RecordingPlayer(root, wantsDebugger ? recording : animation);
+      announce();
+    }
+    if (wantsDebugger) {
+      player.debugger.jumpToStep(step);
+    } else if (step === null) {
+      player.seek(0, 0);
+      player.play();
+    } else {
+      const { time, count } = savedSteps.savedStepNear(step);
+      player.pause();
+      player.seek(time, count);
+    }
+  };
   window.addEventListener("message", ({ source, data }) => {
     if (source !== window.parent) return;
-    if (data?.labkit === "show-step") player.debugger?.jumpToStep(data.step);
+    if (data?.labkit === "show-step" && savedSteps) showStep(data);
     if (data?.labkit === "room") root.style.setProperty("--lk-room", `${data.pixels}px`);
     if (data?.labkit === "play") player.playForHost();
     if (data?.labkit === "skip") player.skipToEnd();
   });
+  if (isInIframe) announce();
+}
 
-  // A kernel that can take this replay over answers (see bridge.js).
-  if (isInIframe) window.parent.postMessage({ labkit: "replay" }, "*");
+/** Say that a player is ready. A kernel that can take it over answers (see bridge.js). */
+function announce() {
+  window.parent.postMessage({ labkit: "replay" }, "*");
 }
 
 main();

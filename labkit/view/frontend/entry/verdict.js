@@ -1,7 +1,7 @@
 /*
  * Runs as the last child of a verdict: the output of `check`, `step` or `explore`. It brings a new
- * verdict into view, and lets its step numbers move its replay. Its Python side is
- * labkit/explore/counterexamples/counterexample_view.py.
+ * verdict into view, and opens its replay on request. Its Python sides are
+ * labkit/explore/counterexamples/counterexample_view.py and labkit/view/failure_screen.py.
  */
 import { bringIntoView, isInRunningCell } from "../base/scrolling.js";
 import { isVsCode } from "../base/vs_code.js";
@@ -10,18 +10,43 @@ import { isVsCode } from "../base/vs_code.js";
 const SETTLE_MILLISECONDS = 400;
 
 /**
- * Show a step in the verdict's replay when the learner clicks its number.
- * @param {HTMLElement} verdict
+ * Let the buttons below a diagram open the animation or the debugger, at the chosen event.
+ * @param {Element} screen
  */
-function linkSteps(verdict) {
-  verdict.addEventListener("click", ({ target }) => {
-    const button = target instanceof Element ? target.closest("button[data-step]") : null;
-    // A folded debugger comes after another replay.
-    const replay = button?.closest("details, .labkit-result").querySelector("iframe");
-    if (!replay) return;
-    const step = Number(button.getAttribute("data-step"));
-    replay.contentWindow.postMessage({ labkit: "show-step", step }, "*");
-    replay.scrollIntoView({ block: "nearest" });
+function linkReplay(screen) {
+  /** @type {HTMLElement} */
+  const doors = screen.querySelector(".lkf-doors");
+  /** @type {HTMLElement} */
+  const player = screen.querySelector(".lkf-player");
+  const buttons = [...doors.querySelectorAll("button")];
+  const iframe = player.querySelector("iframe");
+
+  const showChosenEvent = () => {
+    const openDoor = buttons.find((button) => button.ariaPressed === "true");
+    /** @type {HTMLInputElement | null} */
+    const choice = screen.querySelector("input:checked");
+    const step = Number(choice?.value) || null;
+    const message = { labkit: "show-step", step, view: openDoor?.value };
+    if (openDoor) iframe.contentWindow?.postMessage(message, "*");
+  };
+  for (const button of buttons) {
+    button.addEventListener("click", () => {
+      player.hidden = button.ariaPressed === "true";
+      for (const door of buttons) door.ariaPressed = String(door === button && !player.hidden);
+      showChosenEvent();
+      if (!player.hidden) doors.scrollIntoView({ block: "start" });
+    });
+  }
+  screen.addEventListener("change", showChosenEvent);
+  // The replay is loaded only once it is shown, and then says so.
+  globalThis.addEventListener("message", ({ source, data }) => {
+    if (source === iframe.contentWindow && data?.labkit === "replay") showChosenEvent();
+  });
+  doors.hidden = false;
+
+  // JupyterLab would take the arrow keys for moving to another cell.
+  screen.querySelector("form").addEventListener("keydown", (event) => {
+    if (event.key.startsWith("Arrow")) event.stopPropagation();
   });
 }
 
@@ -41,7 +66,7 @@ function linkHeadings(verdict) {
 
 const verdict = document.currentScript?.parentElement;
 if (verdict) {
-  linkSteps(verdict);
+  verdict.querySelectorAll(".lk-failure").forEach(linkReplay);
   linkHeadings(verdict);
   // VS Code does not tell an output whether its cell is running. A verdict within a widget, such as
   // that of `why`, is opened by a click, so the learner is already looking at it.

@@ -5,14 +5,15 @@ import { button, setText } from "../base/dom.js";
 
 const LABEL = "Take over from here";
 
-/** @param {Player} player The player of a replay in an iframe. */
-export function offerTakeOver(player) {
+/** @param {() => Player} currentPlayer The player of a replay in an iframe. */
+export function offerTakeOver(currentPlayer) {
   const takeOverButton = button({
     icon: "live",
     text: LABEL,
     title: "Turn this moment into a live cluster, in which you decide what happens next",
     kind: "lk-primary lk-take-over",
     onclick: () => {
+      const player = currentPlayer();
       player.pause();
       setWaiting(true);
       const moment = player.debugger?.moment ?? { count: player.count, time: player.time };
@@ -28,6 +29,7 @@ export function offerTakeOver(player) {
 
   window.addEventListener("message", ({ data, source }) => {
     if (source !== window.parent || data?.labkit !== "kernel") return;
+    const player = currentPlayer();
     setWaiting(false);
     if (!data.isAvailable) takeOverButton.remove();
     else if (!takeOverButton.isConnected) {

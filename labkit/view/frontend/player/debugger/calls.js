@@ -237,10 +237,10 @@ export function raisingVisit(visits, step) {
  * @param {Step} step
  * @param {string | null} focusedPlace The value by whose link or history the reader came.
  * @param {Fact[]} facts The evidence in this step.
- * @param {Step[]} keySteps
+ * @param {Step[]} listedSteps
  * @returns {Visit | undefined}
  */
-export function openingVisit(calls, step, focusedPlace, facts, keySteps) {
+export function openingVisit(calls, step, focusedPlace, facts, listedSteps) {
   const visits = visitsIn(calls);
   const ownVisits = visits.filter(({ call }) => !call.source.is_given);
   const citedPlaces = facts.flatMap((fact) => placesOf(fact, step));
@@ -253,7 +253,7 @@ export function openingVisit(calls, step, focusedPlace, facts, keySteps) {
     raisingVisit(visits, step) ??
     // If a cited value stayed as it was, the line that looked at it decided so.
     citedPlaces.map((place) => visitReading(ownVisits, place)).find(Boolean) ??
-    visitSendingTo(keySteps, ownVisits, step) ??
+    visitSendingTo(listedSteps, ownVisits, step) ??
     sendingVisit(resumedRound, step) ??
     resumedRound.find(hasChanges) ??
     resumedRound.findLast(({ outcome }) => outcome !== null) ??
@@ -325,15 +325,17 @@ export function isAt(value, place) {
 }
 
 /**
- * Guess the first sending visit whose message a key step receives. The nth visit is
+ * Guess the first sending visit whose message a listed step receives. The nth visit is
  * taken to have sent the nth message, which is not so after a broadcast.
- * @param {Step[]} keySteps
+ * @param {Step[]} listedSteps
  * @param {Visit[]} visits
  * @param {Step} step
  */
-function visitSendingTo(keySteps, visits, { sent }) {
+function visitSendingTo(listedSteps, visits, { sent }) {
   const senders = visits.filter(hasSendingCall);
-  const index = sent.findIndex(({ received }) => keySteps.some((key) => key.number === received));
+  const index = sent.findIndex(({ received }) =>
+    listedSteps.some((step) => step.number === received)
+  );
   const followsBroadcast = senders.slice(0, index).some(({ statement }) =>
     statement.text.includes(".broadcast(")
   );

@@ -28,28 +28,13 @@ const MAX_SHOWN_USES = 3;
 
 /**
  * @param {StepRecord} record
- * @returns {Result}
- */
-export function keySteps(record) {
-  return {
-    steps: record.keySteps,
-    noteOf: (step) => reasonNote(record, step, record.reasons),
-    // A step may do several things, and opens at the one for which it is listed.
-    placeOf: ({ number, changes, reads }) =>
-      [...changes, ...reads].find(({ name }) => record.reasons.get(number)?.includes(`\`${name}\``))
-        ?.name,
-  };
-}
-
-/**
- * @param {StepRecord} record
  * @param {Filter} filter
  * @returns {Result}
  */
 export function allSteps(record, filter) {
   return {
     ...filtered(record, record.steps, filter),
-    noteOf: (step) => reasonNote(record, step, record.reasons),
+    noteOf: (step) => evidenceNote(record, step),
   };
 }
 
@@ -74,8 +59,8 @@ export function prints(record, filter) {
 export function dependences(record, number) {
   const effects = new Set([record.byNumber.get(number)]);
   // The violation depends on all of its evidence, and not only on what its last step read.
-  if (number === record.openingStep?.number) {
-    for (const step of record.keySteps) {
+  if (number === record.violatingStep?.number) {
+    for (const step of record.diagramSteps) {
       if (record.factsOf(step).length) effects.add(step);
     }
   }
@@ -94,7 +79,7 @@ export function dependences(record, number) {
     heading: html("b", {}, `What step ${number} depends on`),
     gap: gaps.filter(Boolean).join(" "),
     questions: lacksSteps ? [OUTLINE] : [],
-    noteOf: (step) => reasonNote(record, step, reasons),
+    noteOf: (step) => evidenceNote(record, step) ?? withCodeSpans(reasons.get(step.number)),
   };
 }
 
@@ -182,13 +167,10 @@ function isUntraced(step) {
 /**
  * @param {StepRecord} record
  * @param {Step} step
- * @param {Map<number, string>} reasons
  */
-function reasonNote(record, step, reasons) {
+function evidenceNote(record, step) {
   const facts = record.factsOf(step).map(({ text }) => text);
-  if (facts.length) return [html("em", {}, "Evidence "), withCodeSpans(facts.join("; "))];
-  const reason = reasons.get(step.number);
-  return reason ? withCodeSpans(reason) : null;
+  return facts.length ? [html("em", {}, "Evidence "), withCodeSpans(facts.join("; "))] : null;
 }
 
 /**

@@ -68,8 +68,7 @@ const ANSWER = { sources: [SOURCE], steps: [/** @type {Value} */ (null)] };
 const DOCUMENT = {
   ...ANSWER,
   total: 0,
-  opening: 0,
-  listed: [{ number: 0, reason: "" }],
+  diagram: { steps: [{ number: 0, role: "" }], opening: 0 },
   evidence: [FACT],
   notices: [""],
 };
@@ -125,16 +124,12 @@ export class StepRecord {
    * @param {() => void} [onchange] Called after any news from the kernel.
    */
   constructor(trace, onchange = () => {}) {
-    const { sources, steps, total, opening, listed, evidence, notices } = conform(
-      trace.debugger,
-      DOCUMENT,
-    );
+    const { sources, steps, total, diagram, evidence, notices } = conform(trace.debugger, DOCUMENT);
     this.trace = trace;
     this.sources = sources;
     this.evidence = evidence.filter(({ text }) => text);
     this.notices = notices.filter(Boolean);
-    /** Why each step of the short list is in it, by number. */
-    this.reasons = new Map(listed.map(({ number, reason }) => [number, reason]));
+    this._diagram = diagram;
     this.kernel = new Kernel((answer) => this._addAnswer(answer), onchange);
 
     this._addSteps(steps);
@@ -148,9 +143,6 @@ export class StepRecord {
     }
 
     this.violation = trace.marks.find(({ kind }) => kind === "violation");
-    const blamedStep = this.violation && !opening ? this.stepOfEvent(this.violation.seq) : null;
-    this._violatingNumber = blamedStep?.number;
-    this._openingNumber = blamedStep?.number ?? opening;
   }
 
   /** Whether every step of the run is known, at least in outline. */
@@ -158,29 +150,19 @@ export class StepRecord {
     return this.steps.length === this.total;
   }
 
-  get keySteps() {
-    const numbers = new Set([...this.reasons.keys(), ...this.evidence.map(({ step }) => step)]);
-    return this.steps.filter(({ number }) => numbers.has(number));
+  /** The steps that the failure's diagram shows. */
+  get diagramSteps() {
+    return this._diagram.steps.map(({ number }) => this.byNumber.get(number)).filter(Boolean);
   }
 
   /** The step that violates the rule. No step is to blame for a missed deadline, for example. */
   get violatingStep() {
-    return this.byNumber.get(this._violatingNumber) ?? null;
+    return this.byNumber.get(this._diagram.steps.find(({ role }) => role === "violation")?.number);
   }
 
-  /** The step that stands for the violation: that one, or else the most telling evidence. */
+  /** The step at which the debugger opens. */
   get openingStep() {
-    return this.byNumber.get(this._openingNumber);
-  }
-
-  /** The step at which the debugger opens: that one if it has code, or else one that led to it. */
-  get firstShownStep() {
-    const { keySteps, openingStep = keySteps.at(-1) ?? this.steps.at(-1) } = this;
-    const closeSteps = this.steps.filter((step) =>
-      step.number === openingStep.cause || this.factsOf(step).length
-    );
-    const candidates = [...keySteps, ...closeSteps, openingStep];
-    return candidates.findLast(({ lines }) => lines.length) ?? openingStep;
+    return this.byNumber.get(this._diagram.opening) ?? this.steps.at(-1);
   }
 
   /** @param {Step} step */

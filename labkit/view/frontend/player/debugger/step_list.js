@@ -12,7 +12,6 @@ import { clamp, upperBound } from "../../base/numbers.js";
 import { watchSize } from "../../base/page.js";
 import { plural } from "../../base/words.js";
 import * as queries from "./queries.js";
-import { StepGraph } from "./step_graph.js";
 
 /** @import { Direction } from "../../types.d.ts" */
 /** @import { Debugger } from "./debugger.js" */
@@ -25,8 +24,6 @@ const PAGE_LENGTH = 100;
 const MAX_TEXT_LENGTH = 60;
 /** A subdued row has one line. */
 const MAX_MINOR_TEXT_LENGTH = 32;
-/** A longer text keeps at most this many of its last characters, because it ends with the sender. */
-const KEPT_END_LENGTH = 24;
 
 export class StepList {
   /** @type {Result} What is listed. */
@@ -41,7 +38,6 @@ export class StepList {
   _unfolded = new Set();
   /** @type {{step: Step, element: HTMLElement}[]} The rows that are on the page. */
   _rows = [];
-  _graph = new StepGraph();
   /** The record's version that the tabs and the result reflect. */
   _recordVersion = -1;
   /** @type {number | null} The selected step at the last drawing, or null for a new list. */
@@ -56,7 +52,6 @@ export class StepList {
     /** @param {string} text @param {string} title @param {() => void} show */
     const tab = (text, title, show) =>
       button({ text, title, kind: "lk-tab", onclick: () => this._showUnfiltered(show) });
-    this.keyTab = tab("Key steps", "The evidence, and what led to it", () => this._showKeySteps());
     this.allTab = tab("All", "Every step, in order", () => this._showMatches(this.allTab));
     this.printsTab = tab("Prints", "All that was printed", () => this._showMatches(this.printsTab));
 
@@ -84,7 +79,7 @@ export class StepList {
     this.element = html(
       "div",
       { class: "lk-step-list", role: "group", "aria-label": "Steps" },
-      html("div", { class: "lk-tabs" }, this.keyTab, this.allTab, this.printsTab),
+      html("div", { class: "lk-tabs" }, this.allTab, this.printsTab),
       html("div", { class: "lk-step-tools" }, this.nodeMenu, this.searchBox),
       this.heading,
       this.scroller,
@@ -92,7 +87,7 @@ export class StepList {
     );
     // The rows wrap anew, or the host has given the frame its height.
     watchSize(this.scroller, () => this._showSelection({ isCentred: true }));
-    this._showKeySteps();
+    this._showMatches(this.allTab);
   }
 
   /** The step about which the list answers "Why now?", or null. */
@@ -105,12 +100,12 @@ export class StepList {
     return this.nodeMenu.value;
   }
 
-  /** List the steps that the selected one depends on, or return from them to the key steps. */
+  /** List the steps that the selected one depends on, or return from them to all steps. */
   toggleDependences() {
     const { record, owner: { step } } = this;
     if (!step) return;
     if (step === this.question) {
-      this._showUnfiltered(() => this._showKeySteps());
+      this._showUnfiltered(() => this._showMatches(this.allTab));
       return;
     }
     this._showUnfiltered(() => this._show(() => queries.dependences(record, step.number)));
@@ -164,12 +159,11 @@ export class StepList {
   }
 
   /**
-   * Draw the diagram, and scroll only the list: `scrollIntoView` would move the notebook too.
+   * Scroll only the list: `scrollIntoView` would move the notebook too.
    * @param {{isCentred: boolean}} options Otherwise it scrolls as little as it can.
    */
   _showSelection({ isCentred }) {
     const { scroller } = this;
-    this._graph.draw(this._rows, this.owner.number);
     const row = this._rows.find(({ element }) => element.tabIndex === 0)?.element;
     if (!row) return;
     const margin = 24; // A part of the next row shows that the list goes on.
@@ -227,11 +221,6 @@ export class StepList {
     show();
   }
 
-  _showKeySteps() {
-    if (this.record.keySteps.length) this._show(() => queries.keySteps(this.record), this.keyTab);
-    else this._showMatches(this.allTab);
-  }
-
   /** @param {HTMLElement} tab */
   _showMatches(tab) {
     const filter = { node: this.followedNode, text: this.searchBox.value.trim().toLowerCase() };
@@ -248,7 +237,7 @@ export class StepList {
     this._tab = pressedTab;
     this._questionNumber = null;
     this._drawnNumber = null;
-    for (const tab of [this.keyTab, this.allTab, this.printsTab]) {
+    for (const tab of [this.allTab, this.printsTab]) {
       setAttribute(tab, "aria-pressed", tab === pressedTab);
     }
     this._runQuery();
@@ -262,10 +251,6 @@ export class StepList {
     const end = start + PAGE_LENGTH;
     this._rows = steps.slice(start, end).map((step) => ({ step, element: this._createRow(step) }));
 
-    const nodes = new Set(this._rows.map(({ step }) => step.node));
-    nodes.delete("network");
-    this.page.style.setProperty("--lk-gutter", `${this._graph.setNodes([...nodes].sort())}px`);
-
     /**
      * @param {string} text
      * @param {Step} step The nearest step beyond the page.
@@ -277,7 +262,6 @@ export class StepList {
       pageButton(plural(start, "earlier step"), steps[start - 1]),
       this._rows.map(({ step, element }) => [element, this._unfoldButton(step)]),
       pageButton(plural(steps.length - end, "later step"), steps[end]),
-      this._graph.element,
     );
   }
 
@@ -292,7 +276,7 @@ export class StepList {
     const opening = step.text?.slice(0, MAX_MINOR_TEXT_LENGTH);
     const isQuoted = facts.some(({ text }) => text.includes(opening));
     const maxLength = isMinor || isQuoted ? MAX_MINOR_TEXT_LENGTH : MAX_TEXT_LENGTH;
-    const text = withoutMiddle(step.text ?? "", maxLength);
+    const text = withShortFields(step.text ?? "", maxLength);
     return html(
       "button",
       {
@@ -332,15 +316,15 @@ export class StepList {
 }
 
 /**
- * Abbreviate a step's text between words, so that no number is cut.
+ * Abbreviate the fields of the message in a step's text, between words so that no number is cut.
+ * What follows the message stays, because it names the sender or the receiver.
  * @param {string} text
- * @param {number} maxLength The limit, which is exceeded rather than lose the message's name.
+ * @param {number} maxLength The limit, which is exceeded rather than lose anything else.
  */
-function withoutMiddle(text, maxLength) {
-  if (text.length <= maxLength) return text;
-  const lastPart = text.slice(-KEPT_END_LENGTH);
-  const [end] = lastPart.match(/\)[^()]*$/) ?? lastPart.match(/ [^(]*$/) ?? [""];
-  const startLength = Math.max(maxLength - end.length, text.indexOf("(") + 1);
-  if (startLength + end.length >= text.length) return text;
-  return `${text.slice(0, startLength).replace(/[^ (]*$/, "")}…${end}`;
+function withShortFields(text, maxLength) {
+  const fieldsStart = text.indexOf("(") + 1;
+  const fieldsEnd = text.lastIndexOf(")");
+  const cut = Math.max(fieldsStart, fieldsEnd + maxLength - text.length);
+  if (!fieldsStart || cut >= fieldsEnd) return text;
+  return `${text.slice(0, cut).replace(/[^ (]*$/, "")}…${text.slice(fieldsEnd)}`;
 }

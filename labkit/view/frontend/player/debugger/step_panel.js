@@ -122,7 +122,7 @@ export class StepPanel {
 
     const calls = callsOf(step, record.sources);
     const facts = record.factsOf(step);
-    const markedVisit = openingVisit(calls, step, focusedPlace, facts, record.keySteps);
+    const markedVisit = openingVisit(calls, step, focusedPlace, facts, record.diagramSteps);
     const gap = whatIsMissing(step, record.status(step), calls.length > 0);
     return [
       gap && html("p", { class: "lk-missing", role: "status" }, gap),
