@@ -1,15 +1,16 @@
-"""`python -m bench.screenshot`: the picture of a lab's check in README.md.
+"""`python -m bench.screenshot`: the pictures of failures in README.md and the documentation.
 
-It is taken in JupyterLab, just after a learner has passed three stages of raft-election.
+They are taken in JupyterLab. The README's shows a learner who has just passed three stages.
 """
 
 import io
+import re
 import sys
 import tempfile
 from pathlib import Path
 
 from PIL import Image, ImageOps
-from playwright.sync_api import sync_playwright
+from playwright.sync_api import Page, sync_playwright
 
 from labkit.catalog import cells, use_course
 from labkit.cli.doctor import find_chromium
@@ -20,37 +21,45 @@ from tests.labs.test_stages import program_after
 
 DOCS = REPOSITORY / "docs"
 LAB = "raft-election"
-# The picture of the failing run plays once, and then stands still at the violation.
-PLAYING_MILLISECONDS = 15_000
 PADDING = 24  # in pixels of the image
 SET_THEME = "theme => window.jupyterapp.commands.execute('apputils:change-theme', { theme })"
 
 
 def take_screenshots(lab: Lab) -> None:
-    """Check the starter with its first three edits, and save the output in both themes."""
+    """Save the check of a lab in both themes, and the example of the guide to failures."""
     given, _ = cells.read_sources(COURSE.lab(LAB).solved)
     check = f'from labkit.course import check\ncheck("{LAB}")'
-    sources = [given, program_after(LAB, 3), check]
-    page = lab.open(lab.write("check.ipynb", *sources), width=1400, height=900)
-    lab.run_all(page)
-    lab.wait_idle(page)
-    page.wait_for_timeout(PLAYING_MILLISECONDS)
-
-    for theme in ("light", "dark"):
+    page = run_cells(lab, "check.ipynb", given, program_after(LAB, 3), check)
+    for theme in ("dark", "light"):
         page.evaluate(SET_THEME, f"JupyterLab {theme.title()}")
         page.wait_for_selector(f"body[data-jp-theme-name$={theme.title()}]", state="attached")
         page.wait_for_selector("#jupyterlab-splash", state="detached")
-        outputs = page.locator(".jp-OutputArea:has(.lk-news)")
-        outputs.scroll_into_view_if_needed()
-        # Leave out the margin in which JupyterLab shows its prompts.
-        clip = outputs.bounding_box()
-        margin = outputs.locator(".jp-OutputPrompt").first.bounding_box()["width"]
-        clip |= {"x": clip["x"] + margin, "width": clip["width"] - margin}
-        image = Image.open(io.BytesIO(page.screenshot(clip=clip)))
-        background = image.getpixel((image.width - 1, 0))
-        file = DOCS / f"check-{theme}.webp"
-        ImageOps.expand(image, PADDING, background).save(file, lossless=True)
-        print(f"{file}: {file.stat().st_size / 1e3:.0f} kB")
+        save_failure(page, DOCS / f"check-{theme}.webp")
+
+    guide = (DOCS / "when-a-check-fails.md").read_text("utf-8")
+    example = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)[0]
+    save_failure(run_cells(lab, "party.ipynb", example), DOCS / "failure.webp")
+
+
+def run_cells(lab: Lab, name: str, *sources: str) -> Page:
+    page = lab.open(lab.write(name, *sources), width=1400, height=900)
+    lab.run_all(page)
+    lab.wait_idle(page)
+    return page
+
+
+def save_failure(page: Page, file: Path) -> None:
+    """Save the output that has a failure, down to the buttons below its diagram."""
+    outputs = page.locator(".jp-OutputArea:has(.lk-failure)")
+    outputs.scroll_into_view_if_needed()
+    clip = outputs.bounding_box()
+    screen = outputs.locator(".lk-failure").bounding_box()
+    clip |= {"x": screen["x"], "width": screen["width"]}
+    clip["height"] = screen["y"] + screen["height"] - clip["y"]
+    image = Image.open(io.BytesIO(page.screenshot(clip=clip)))
+    background = image.getpixel((image.width - 1, 0))
+    ImageOps.expand(image, PADDING, background).save(file, lossless=True)
+    print(f"{file}: {file.stat().st_size / 1e3:.0f} kB")
 
 
 def main() -> None:
