@@ -213,9 +213,7 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
     for step in arrival_steps:
         for reply in step.sent:
             if reply.delivered:
-                fact = f"The server sends {reply.receiver} a {reply.kind}, which arrives"
-                evidence = [cite(reply, fact)]
-                return Cause("reply-ignored", evidence=evidence)
+                return _why_reply_is_ignored(reply, sent[-1])
 
     last_attempt = sent[-1]
     if past.now > last_attempt.time + GAVE_UP:
@@ -228,6 +226,19 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
     if arrival_steps and not arrival_steps[-1].sent:
         return _why_server_is_silent(past, last_attempt, arrival_steps)
     return None
+
+
+def _why_reply_is_ignored(reply: Envelope, last_attempt: Envelope) -> Cause:
+    """Explain why a request is still pending, although a reply to it has arrived."""
+    client = last_attempt.sender
+    fact = f"The server sends {reply.receiver} a {reply.kind}, which arrives"
+    hint = ""
+    if reply.receiver == client and reply.delivered and last_attempt.time > reply.delivered:
+        hint = (
+            f"{client} has received a {reply.kind}, and still sends the request again. "
+            "What ends its retries?"
+        )
+    return Cause("reply-ignored", hint, [cite(reply, fact)])
 
 
 def _why_server_is_silent(past: Past, request: Envelope, arrival_steps: list[Step]) -> Cause:

@@ -121,3 +121,18 @@ def test_a_full_disk_is_not_blamed_on_a_client_whose_done_advances():
     violation = RPC.run(RPC.wrong("never-forgets"), "memory", 0).violation
     assert not violation.hint
     assert "`disk['store']['answers']` holds" in violation.evidence[0].text
+
+
+ENDLESS_CLIENT = """
+class Client(Client):
+    async def call(self, to, msg, *, timeout):
+        await super().call(to, msg, timeout=timeout)
+        await self.sleep(timeout)
+        raise TimeoutError
+"""
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_client_that_retries_after_its_reply_has_arrived_gets_a_hint():
+    part = judge_part(RPC.solution + ENDLESS_CLIENT, "retries", seeds=1, shrinking=0)
+    assert "has received a Reply, and still sends the request again" in part.told
