@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import inspect
 import math
 import sys
+from traceback import walk_tb
 from typing import Any, NamedTuple
 
 from labkit.engine.data.direct_calls import is_direct
@@ -42,6 +44,7 @@ class NodeErrors:
     def add(self, node: str, time: float, traceback: str, error: BaseException) -> None:
         """Note that an exception has crashed a node."""
         self.latest_time = time
+        _close_unawaited_coroutines(error)
         if self.is_enabled and self._depth > 0:
             self._failures.append(_Failure(node=node, time=time, traceback=traceback, error=error))
 
@@ -69,6 +72,14 @@ class NodeErrors:
         if error is not None:
             node_error.add_note(f"The call then ended with {error_type.__name__}: {error}")
         raise node_error from None
+
+
+def _close_unawaited_coroutines(error: BaseException) -> None:
+    """Close those that a traceback keeps alive, or Python would warn of them in some later cell."""
+    for frame, _ in walk_tb(error.__traceback__):
+        for coroutine in filter(inspect.iscoroutine, list(frame.f_locals.values())):
+            if inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
+                coroutine.close()
 
 
 def _describe(failures: list[_Failure]) -> str:

@@ -27,8 +27,9 @@ from labkit.engine.stdlib.patches import Patch, Patches
 # down the browser and bloat the saved notebook.
 MAX_CHARACTERS_ALOUD = 50_000
 
-# This module prints the exceptions of nodes. They are not the program's output.
-_CLUSTER_MODULE = "labkit.cluster.node_errors"
+# These modules print the exceptions of nodes and Python's warnings, such as that of a missing
+# `await`. Neither is the program's output.
+_REPORTING_MODULES = ("labkit.cluster.node_errors", "warnings", "_py_warnings")
 _DEFAULT_LOG_FORMAT = logging.Formatter(logging.BASIC_FORMAT)
 
 # Is called with a process, and a text that it has printed or logged.
@@ -228,7 +229,7 @@ class _Sink(io.TextIOBase):
         return True
 
     def write(self, text: str) -> int:
-        if sys._getframe(1).f_globals.get("__name__") != _CLUSTER_MODULE:
+        if sys._getframe(1).f_globals.get("__name__") not in _REPORTING_MODULES:
             notice(Muted(output=True, seed=self._seed))
         return len(text)
 

@@ -20,8 +20,7 @@ def output_note(muted: Muted, counterexample: Counterexample | None, one_run: st
     sentences = []
     if muted.output and is_replayed:
         sentences.append(
-            "What your code prints in this run is in the replay, with each step. The search itself "
-            "prints nothing."
+            "Your prints are beside each event's code, and in the debugger's tab Prints."
         )
     elif muted.output:
         sentences.append(f"The search hides what your code prints. To see it, run `{one_run}`.")
