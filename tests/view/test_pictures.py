@@ -608,27 +608,18 @@ def test_an_opening_plays_once_and_rests_on_its_last_frame():
     assert "infinite" not in opening.svg and "wins" not in opening.svg
 
 
-@pytest.mark.parametrize(
-    ("seconds", "caption"), [(0.15, "n2 returns ball 1."), (0.35, "Earlier: n2 returns ball 1.")]
-)
-def test_a_failing_run_dates_its_last_caption_once_a_card_has_changed(seconds, caption):
-    cluster = Cluster(Player, size=2, latency=0.1)
-    cluster.run(seconds)
-    cluster.trace.mark(len(cluster.trace) - 1, "The ball is out.", "violation")
-    replay = Replay(
-        cluster,
-        watch=lambda node, state: f"hits: {len(state['hits'])}",
-        says={"Ball": lambda step: "n2 returns ball 1." if step.message["n"] == 1 else None},
-    )
-    assert caption in texts(replay.opening())
+def test_an_opening_rests_on_its_ending():
+    assert "Game over." in texts(rally().opening(ending="Game over."))
 
 
-def test_an_opening_that_ends_in_silence_rests_on_its_last_messages():
+def test_an_opening_that_ends_in_silence_rests_only_on_messages_that_its_author_has_tagged():
     cluster = Cluster(Player, size=2, latency=0.1)
     cluster.run(0.15)
     cluster.crash("n1")
     cluster.run(0.2)
-    assert {"Ball 1", "Ball 2", "crashed"} <= set(texts(Replay(cluster).opening()))
+    tagged = Replay(cluster, messages=lambda flight: Tag(f"Ball {flight.message['n']}"))
+    assert {"Ball 1", "Ball 2", "crashed"} <= set(texts(tagged.opening()))
+    assert "Ball 1" not in texts(Replay(cluster).opening())
 
 
 @pytest.mark.usefixtures("slow")
