@@ -37,14 +37,12 @@ def part_counterexample(part: Part, judge: Judge, run: Run) -> Counterexample:
     write_test = partial(experiment_test, exported, search_runs=search_runs)
     if judge.lab:
         write_test = partial(lab_test, judge.lab, part.name, program)
-    assert run.violation is not None
-    is_shown = judge.will_show(run.violation)
     return counterexample_of(
         experiment,
         run,
         model=judge.model,
-        shrinking=judge.shrinking if part.shrunk and is_shown else 0,
-        is_traced=judge.is_interactive and is_shown,
+        shrinking=judge.shrinking if part.shrunk else 0,
+        is_traced=judge.is_interactive,
         write_test=write_test,
     )
 

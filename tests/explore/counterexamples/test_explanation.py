@@ -8,7 +8,7 @@ from functools import cache
 import pytest
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring.parts import Judge, Part
+from labkit.authoring import Exercise, Part
 from labkit.check import Rule, Violation, cite
 from labkit.engine.trace.trace import Trace
 from labkit.explore import Experiment, Plan, SystemModel
@@ -293,7 +293,6 @@ def test_the_list_of_steps_has_a_space_before_each_time():
 
 def judged(**options):
     """Return the counterexamples of two parts that fail for different causes."""
-    judge = Judge(lambda **options: Cluster(Replica, **options), ["Replica"], **options)
     never = Rule("Never", "No run is right.")
     never.on_reply()(lambda past, call: Violation("this one is not"))
 
@@ -301,8 +300,11 @@ def judged(**options):
         s.restart("n2")
         put_and_get(s)
 
-    parts = [Part("p", "A part", 1, scenario, (rule,), 2) for rule in (finds_keys(the_get), never)]
-    return [part.judge(judge, [0]).counterexample for part in parts]
+    rules = {"first": finds_keys(the_get), "second": never}
+    parts = tuple(Part(name, "A part", 1, scenario, (rule,), 2) for name, rule in rules.items())
+    exercise = Exercise("Two parts", ("Replica",), parts)
+    result = exercise.evaluate(lambda **options: Cluster(Replica, **options), [0], **options)
+    return [part.counterexample for part in result.parts]
 
 
 @pytest.mark.usefixtures("slow")
