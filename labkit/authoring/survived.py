@@ -18,11 +18,13 @@ class Survived:
         runs: The number of simulated runs.
         crashes: How often a running node was crashed. Removing a node does not count.
         partitions: How often the network was partitioned. Cutting a single link does not count.
+        events_per_node: The sum of the runs' lengths, each divided by its number of nodes.
     """
 
     runs: int = 0
     crashes: int = 0
     partitions: int = 0
+    events_per_node: float = 0.0
 
     @classmethod
     def of(cls, trace: Trace) -> Survived:
@@ -34,13 +36,15 @@ class Survived:
                 crashes += 1
             elif event.kind == "partition" and _separates_nodes(event.data):
                 partitions += 1
-        return cls(runs=1, crashes=crashes, partitions=partitions)
+        length = len(trace) / max(1, len(trace.nodes))
+        return cls(runs=1, crashes=crashes, partitions=partitions, events_per_node=length)
 
     def __add__(self, other: Survived) -> Survived:
         return Survived(
             runs=self.runs + other.runs,
             crashes=self.crashes + other.crashes,
             partitions=self.partitions + other.partitions,
+            events_per_node=self.events_per_node + other.events_per_node,
         )
 
     def sentence(self) -> str:

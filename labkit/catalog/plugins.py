@@ -20,9 +20,9 @@ PROTOCOLS = Path(__file__).parents[1] / "protocols"
 
 
 class CaptionWarning(UserWarning):
-    """A `captions.py` cannot be imported, or a narrator raised an exception.
+    """A `captions.py` cannot be imported, or a narrator or a picture raised an exception.
 
-    The animation goes on without it.
+    The animation, or the report, goes on without it.
     """
 
 

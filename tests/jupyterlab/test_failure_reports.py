@@ -86,10 +86,9 @@ def test_a_labs_check_shows_its_track_and_task_once_and_then_the_debugger(lab: L
     page = lab.open(lab.write("stages.ipynb", *sources), width=1366, height=650)
     shift_enter(page, 0, "start")
     cell = shift_enter(page, 1, "end")
-    # A new address is what starts the picture.
-    cell.locator('.lk-run img[src*=";at="]').wait_for(timeout=60_000)
+    cell.locator(".lk-task").wait_for(timeout=60_000)
     expect(cell.locator(".lk-track")).to_contain_text("points so far")
-    for part in (".lk-track", ".lk-news", ".lk-brief"):
+    for part in (".lk-track", ".lk-news", ".lk-task"):
         expect(cell.locator(part)).to_be_in_viewport(ratio=1)
     cell.get_by_text("Hint 1").click()
     expect(cell.locator(".lk-folds details[open] > div")).to_be_visible()

@@ -1,2 +1,2 @@
 /* Generated from labkit/view/frontend by "make frontend". Do not edit. */
-var c=document.currentScript?.parentElement,t=c?.querySelector("img"),o=c?.querySelector("button");if(t){let n=t.src,e=()=>{t.src=n.replace(";",";at=".concat(Date.now(),";"))};o?.addEventListener("click",e),setTimeout(e,300)}
+var e=document.currentScript?.parentElement?.querySelector("img");e&&setTimeout(()=>{e.src=e.src.replace(";",";at=".concat(Date.now(),";"))},300);

@@ -1,7 +1,9 @@
 """`check` repeats the last failure, stops at the first one, and tries similar runs at the end."""
 
+import gc
 import json
 import sys
+import warnings
 from collections.abc import Iterator
 from itertools import groupby
 
@@ -11,6 +13,7 @@ from labkit.catalog import Course
 from labkit.course.notebook import progress
 from labkit.course.notebook.remembered import FAILURES_VARIABLE, LabFailures
 from labkit.course.notebook.scores import recorded_shares
+from labkit.explore.counterexamples import last_failure
 from tests.harness.courses import Notebook, notebook
 
 CHECKS = """
@@ -109,7 +112,7 @@ def test_a_failure_is_tried_first_even_if_its_seed_is_not_among_the_parts_own(se
     result = session.run("check('first')")
     (part,) = result.parts
     assert (part.points, part.seed, part.runs) == (0, seed, 1)
-    assert result.texts("remark") == ["The run that failed before still violates “No exceptions”."]
+    assert not result.texts("remark")
 
 
 @pytest.mark.usefixtures("slow")
@@ -120,7 +123,7 @@ def test_an_edit_that_only_changes_the_schedule_does_not_hide_the_bug(session):
     assert (result.score, result.counterexample.seed) == (0, seed)
     assert result.counterexample.run.plan.variation
     assert "now passes, but another run violates that rule" in shown(result)
-    assert "still violates" in str(session.run("check('first')").texts("remark"))
+    assert session.run("check('first')").parts[0].runs == 1
 
 
 @pytest.mark.usefixtures("slow")
@@ -179,7 +182,7 @@ def test_a_violation_stops_the_parts_of_its_class_which_then_have_no_points(chec
     assert order == ["cheap", "early", "apart", "early"]
     assert recorded_shares("first") == {"cheap": 1, "early": 0, "apart": 1}
     for report in result._repr_mimebundle_().values():
-        assert "stopped at a failure" in report and "of 10 points" not in report
+        assert "4 of 10 points so far" in report
         assert "all_parts=True" in report and "upper bound" not in report
     assert "not checked: middle, late" in result._repr_mimebundle_()["text/plain"]
 
@@ -187,8 +190,7 @@ def test_a_violation_stops_the_parts_of_its_class_which_then_have_no_points(chec
 def test_all_parts_can_be_asked_for(check_breaking):
     check_breaking("C")
     result, _ = check_breaking("A", "C", arguments="all_parts=True")
-    assert "6 of 10 points" in shown(result)
-    assert result.texts("remark") == ["The run that failed before in `middle` still violates “C”."]
+    assert "6 of 10 points" in shown(result) and "so far" not in shown(result)
 
 
 def test_neither_a_cost_nor_an_independent_task_stops_a_check(check_breaking):
@@ -196,31 +198,34 @@ def test_neither_a_cost_nor_an_independent_task_stops_a_check(check_breaking):
     assert (result.has_stopped, result.score) == (False, 6)
 
 
-def test_the_violation_that_stops_a_check_is_shown_rather_than_a_cost(check_breaking):
+def test_a_missed_cost_is_shown_before_a_later_bug_to_which_it_points(check_breaking):
     result, _ = check_breaking("Cost", "C")
-    assert result.counterexample.violation.property == "C" and result.counterexample.recording
+    cost, bug = (part.counterexample for part in result.failed_parts)
+    assert result.counterexample is cost is last_failure.recall()
+    assert cost.recording and not bug.recording
+    assert 'next bug with `check("first", part="middle")`' in shown(result)
 
 
-def test_the_last_failure_comes_first_and_similar_runs_come_last(check_breaking):
+def test_the_first_failing_part_is_shown_whichever_failed_last(check_breaking):
     check_breaking("C")
-    assert check_breaking("A", "C")[1] == ["middle", "apart", "middle"]
-    assert check_breaking("E")[1] == ["middle", "cheap", "early", "middle", "apart", "late"]
-    _, order = check_breaking()
-    assert order[:8] == ["late", "cheap", "early", "middle", "apart", "late", "middle", "late"]
+    result, order = check_breaking("A", "C")
+    assert result.counterexample.violation.property == "A" and result.counterexample.recording
+    assert order == ["cheap", "early", "apart", "early"]
+    assert "next bug" not in shown(result)
 
 
 @pytest.mark.parametrize(
-    ("rule", "remark"),
+    ("rule", "remarks"),
     [
-        ("A", "The run that failed before still violates “A”."),
-        ("B", "The run that violated “A” now violates another rule."),
-        ("C", "The run that violated “A” now passes. This one violates another rule."),
+        ("A", []),
+        ("B", []),
+        ("C", ["The earlier violation of “A” is gone: its run and 4 similar runs now pass."]),
     ],
 )
-def test_one_line_tells_the_last_failure_from_another(check_breaking, rule, remark):
+def test_the_last_failure_is_mentioned_only_if_its_run_now_passes(check_breaking, rule, remarks):
     check_breaking("A")
     result, _ = check_breaking(rule)
-    assert all(report.count(remark) == 1 for report in result._repr_mimebundle_().values())
+    assert result.texts("remark") == remarks
 
 
 @pytest.mark.parametrize("runs", ["seed=0", "seeds=2"])
@@ -240,3 +245,26 @@ def test_a_check_hides_output_and_names_the_call_that_shows_it(session, capsys):
     assert call in result.texts("remark")[0]
     session.run(call)
     assert capsys.readouterr().out.count("booting") == 1
+
+
+@pytest.mark.usefixtures("slow")
+def test_after_a_slip_the_note_on_prints_names_a_call_that_shows_them(session, capsys):
+    define(session, edit="print('booting'); self.sleep(1)", limit=1)
+    (note,) = session.run("result = check('first', seeds=4); result").texts("remark")
+    assert "The search hides" in note
+    session.run(note.split("`")[1])
+    assert "booting" in capsys.readouterr().out
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("edit", ["self.sleep(1); 1 / 0", "nap = self.sleep(1); nap.result"])
+def test_a_missing_await_is_neither_taken_for_a_print_nor_warned_of_later(session, edit):
+    define(session, edit=edit)
+    with warnings.catch_warnings(action="always"):
+        # pytest records warnings, whereas Python's own module writes them to the stream.
+        warnings.showwarning = eval("lambda *_: sys.stderr.write('a warning')", vars(warnings))
+        result = session.run("result = check('first'); result")
+    assert not result.passed and not result.texts("remark")
+    with warnings.catch_warnings(record=True, action="always") as late_warnings:
+        gc.collect()
+    assert not [warning for warning in late_warnings if "never awaited" in str(warning.message)]
