@@ -13,6 +13,7 @@ from labkit.check.runs.steps import Envelope
 from labkit.engine.trace.descriptions import count_of, join_names
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
+from labkit.tracing.diagram import Average
 
 # The feedback has to fit on a few lines, so it sums up the rarer kinds and receivers.
 _MAX_NAMED_KINDS = 5
@@ -105,6 +106,13 @@ class Measure:
         if mean < self.none:
             return math.log(self.none / mean) / math.log(self.none / self.full)
         return 0.0
+
+    def missed_average(self, values: Sequence[float]) -> Average | None:
+        """Return these values for a picture, unless their mean earns all points."""
+        if fmean(values) <= self.full:
+            return None
+        finite_values = tuple(None if math.isinf(value) else value for value in values)
+        return Average(values=finite_values, target=self.full, unit=self.unit)
 
     def sentence(self, values: Sequence[float]) -> str:
         """Return the feedback on these values: their mean, and the targets."""

@@ -159,14 +159,14 @@ class _FunctionListing:
 
 def _is_telling(value: Value, code: str) -> bool:
     """Return whether a value is short, and says more than its line does. A timer does not."""
-    is_literal = code.replace('"', "'").endswith(f" {value.text}")
+    is_literal = code.replace('"', "'").partition("  #")[0].endswith(f" {value.text}")
     is_long = value.full_text or len(value.text) > MAX_VALUE_LENGTH
     return not (is_literal or is_long or value.text.startswith("<"))
 
 
 def _value_text(value: Value) -> str:
     text = with_short_decimals(value.text)
-    return f"{value.name} = {text}" if value.name else text
+    return f"{value.name} = {text}" if value.name else f"returns {text}"
 
 
 def _abridged(lines: list[CodeLine]) -> Iterator[CodeLine]:

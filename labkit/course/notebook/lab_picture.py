@@ -52,6 +52,8 @@ def own_system_html(exercise: Exercise, build: Build, result: ExerciseResult) ->
     try:
         with quietly():
             run = part.run(build, seed=0)
+        if run.violation is not None:  # A program that is not deterministic may fail now.
+            return ""
         replay = Replay(
             run.trace, title=f"Your code at work. {part.title}", columns=_columns(part, run.trace)
         )

@@ -53,6 +53,7 @@ from labkit.explore.counterexamples.counterexample_view import (
     sentence,
     story_html,
     verdict_html,
+    verdict_sentence,
     with_code,
 )
 from labkit.explore.counterexamples.help_link import guide_html
@@ -436,12 +437,11 @@ def _simulate(
     counterexample = result.counterexample
     if counterexample is not None:
         last_failure.remember(counterexample, check.name)
-        violation = counterexample.violation
         one_run = f"Cluster({check.writes[0]}).run(1.0)"
         if note := output_note(muted, counterexample, one_run):
             remarks = (*remarks, Remark(note))
         return StepVerdict(
-            sentence(violation.message, counterexample.picture["nodes"]),
+            verdict_sentence(counterexample),
             wrong=True,
             counterexample=counterexample,
             remarks=remarks,

@@ -34,7 +34,7 @@ from labkit.engine.data.tracebacks import program_stack
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
 from labkit.errors import Unreadable
-from labkit.explore.counterexamples.counterexample_view import ended, sentence
+from labkit.explore.counterexamples.counterexample_view import ended, sentence, verdict_sentence
 from labkit.tracing import GIVEN_LABEL
 
 # The notebook's global variable that says whether each program that was judged has passed.
@@ -180,7 +180,7 @@ def run_task(check: StepCheck, sources: Sources) -> str:
     counterexample = result.counterexample
     if counterexample is None:
         return sentence(result.message) if result.status else ""
-    return sentence(counterexample.violation.message, counterexample.picture["nodes"])
+    return verdict_sentence(counterexample)
 
 
 def explain_exception(error: Exception, program: UnitProgram) -> str:

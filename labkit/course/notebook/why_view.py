@@ -23,6 +23,7 @@ from labkit.explore.counterexamples.counterexample_view import (
     diagram_html,
     sentence,
     verdict_html,
+    verdict_sentence,
     with_code,
 )
 from labkit.view import assets
@@ -231,7 +232,7 @@ def run_html(search: RemovalSearch, note: Note) -> str:
     body = markup(
         _RUN,
         violation=violation,
-        message=with_code(sentence(violation.message, counterexample.picture["nodes"])),
+        message=with_code(verdict_sentence(counterexample)),
         statement=with_code(violation.statement),
         differs=violation.message != note.violation.message,
         diagram=diagram_html(counterexample),

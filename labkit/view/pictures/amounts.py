@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
 from statistics import fmean
 
 from labkit.engine.data.violation import Amount
+from labkit.tracing.diagram import Average
 from labkit.view.layout.text import text_width
 from labkit.view.pictures import svg
 from labkit.view.pictures.picture import Picture
@@ -72,19 +72,15 @@ def _bar(amount: Amount, left: float, right: float) -> tuple[Drawing, float]:
     return Drawing(shapes, top + BAR_HEIGHT + 4), top + BAR_HEIGHT / 2
 
 
-def average_picture(values: Sequence[float], target: float, unit: str) -> Picture:
-    """Draw the values of some runs and their mean, each as a bar that is red beyond the target.
-
-    Args:
-        values: One value for each run. Infinity stands for an event that never happened.
-        target: The largest mean that earns all points.
-        unit: The unit of all values.
-    """
+def average_picture(average: Average) -> Picture:
+    """Draw the values of some runs and their mean, each as a bar that is red beyond the target."""
+    target = average.target
+    values = [math.inf if value is None else value for value in average.values]
     rows = {f"run {number}": value for number, value in enumerate(values[:MAX_DRAWN_RUNS], 1)}
     rows["average"] = fmean(values)
     longest = max(value for value in (target * 1.5, *rows.values()) if math.isfinite(value))
     labels = {
-        name: f"{_number(value)} {unit}" if math.isfinite(value) else "never"
+        name: f"{_number(value)} {average.unit}" if math.isfinite(value) else "never"
         for name, value in rows.items()
     }
     room = max(text_width(label, VALUE_SIZE, bold=True) for label in labels.values())

@@ -157,6 +157,7 @@ async function main() {
     const wantsDebugger = view === "debugger";
     if (wantsDebugger !== Boolean(player.debugger)) {
       player.dispose();
+      /** @type {Recording} */
       const animation = { ...recording, debugger: null, layout: "full" };
       player = new RecordingPlayer(root, wantsDebugger ? recording : animation);
       announce();
