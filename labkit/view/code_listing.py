@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from labkit.engine.trace.descriptions import with_short_decimals
 from labkit.tracing import Line, RecordedStep, Source, Value, Visit
+from labkit.tracing.accesses import parse
 
 # Of a stretch of code that did not run, this many lines are kept at each end.
 CONTEXT_LINES = 2
@@ -44,16 +45,17 @@ class CodeLine(NamedTuple):
 def listing(step: RecordedStep, sources: Sequence[Source]) -> list[list[CodeLine]]:
     """Return the functions that run in a step: the learner's, or if there are none the given ones.
 
-    They come in the order of their calls, except that one that raises an exception is first.
+    They come in the order of their calls, except that one that raises an exception is first,
+    even if it is given.
     """
     own_lines = [line for line in step.lines if not sources[line.source].is_given]
-    lines = own_lines or list(step.lines)
-    raising_line = lines[-1] if lines and step.error else None
+    raising_line = step.lines[-1] if step.lines and step.error else None
+    lines = list(filter(None, [raising_line, *(own_lines or step.lines)]))
     functions = {
         source: _functions_in(sources[source]) for source in {line.source for line in lines}
     }
     shown: dict[_Function, int] = {}  # with their sources
-    for line in filter(None, [raising_line, *lines]):
+    for line in lines:
         if function := _innermost(functions[line.source], line.number):
             shown.setdefault(function, line.source)
     return [
@@ -63,11 +65,7 @@ def listing(step: RecordedStep, sources: Sequence[Source]) -> list[list[CodeLine
 
 
 def _functions_in(source: Source) -> list[_Function]:
-    try:
-        # A line that begins with % or ! is a command of IPython.
-        tree = ast.parse("\n".join("" if line[:1] in "%!" else line for line in source.lines))
-    except SyntaxError:
-        return []
+    tree = parse("\n".join(source.lines))
     return [node for node in ast.walk(tree) if isinstance(node, _Function)]
 
 
@@ -94,7 +92,8 @@ class _FunctionListing:
         self._visits: dict[int, list[Visit]] = {}  # by line
         self._waiting_lines = set()
         for invocation in step.invocations or ():
-            if invocation.source != index:
+            # A lambda's values are not those of the statement that it is part of.
+            if invocation.source != index or invocation.name == "<lambda>":
                 continue
             for visit in invocation.visits:
                 self._visits.setdefault(visit.line, []).append(visit)
@@ -115,11 +114,12 @@ class _FunctionListing:
     def _statements(self) -> Iterator[list[int]]:
         """Yield the lines of each statement or header. An `else:` goes with what follows it."""
         function = self._function
-        ends = {function.body[0].lineno - 1}
+        ends = set()
         for node in ast.walk(function):
-            if isinstance(node, ast.stmt | ast.ExceptHandler):
-                body = getattr(node, "body", None)
-                ends.add(body[0].lineno - 1 if body else node.end_lineno or 0)
+            if isinstance(body := getattr(node, "body", None), list):
+                ends.add(body[0].lineno - 1)
+            elif isinstance(node, ast.stmt):
+                ends.add(node.end_lineno or 0)
         docstring = _extent(function.body[0]) if ast.get_docstring(function) else ()
 
         numbers = []
