@@ -70,8 +70,8 @@ function setHeight(holder, pixels) {
 }
 
 /**
- * Let a debugger and the buttons that have opened it fill the notebook's window. Without such a window in
- * sight, the debugger keeps its estimated height.
+ * Let a debugger and the buttons that have opened it fill the notebook's window. Without such a
+ * window in sight, the debugger keeps its estimated height.
  * @param {HTMLElement} holder
  */
 function fitDebugger(holder) {
