@@ -18,7 +18,7 @@ from labkit.authoring.parts import Build, Part
 from labkit.authoring.variants import Mutant, read_variants
 from labkit.debugger.on_demand import StepsOnDemand
 from labkit.explore import Counterexample
-from labkit.explore.counterexamples.explanation import explain
+from labkit.explore.counterexamples.failing_run import FailingRun
 from labkit.explore.runs.experiment import Experiment, Run
 from labkit.explore.runs.recorded import record_with
 from labkit.tracing import Detail, RecordedStep, Recorder
@@ -175,7 +175,7 @@ def _opening_ratio(counterexample: Counterexample, steps: list[RecordedStep]) ->
 def _step_total(experiment: Experiment, run: Run) -> int:
     """Return how many steps the report on a failing run would have without shrinking."""
     recording = record_with(Recorder(Detail.OUTLINE), experiment, run)
-    return explain(recording, run.trace, run.violation).total
+    return len(FailingRun(recording, run.trace, run.violation).steps)
 
 
 def measure(rounds: int) -> None:
