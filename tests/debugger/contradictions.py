@@ -1,10 +1,12 @@
-"""Compares what the debugger says about a run's steps with the run's trace."""
+"""Compares what the debugger and the diagram say about a run's steps with the run's trace."""
 
-import re
-from collections import Counter, defaultdict
+import math
+from collections import defaultdict
 from collections.abc import Iterator
 
-from labkit.engine.data.kinds import CAUSE_KINDS
+from labkit.check.runs.steps import kind_of
+from labkit.engine.data.kinds import CAUSE_KINDS, CLIENT_KINDS
+from labkit.tracing import recording_of
 from labkit.tracing.texts import class_name_of
 
 TRIGGERS = {"boot": "start", "message": "deliver", "timer": "timer"}
@@ -20,63 +22,86 @@ def contradictions(counterexample, documents) -> list[str]:
     ]
 
 
-def unlinked_steps(counterexample) -> list[str]:
-    """Return each listed step that has no reason, or one that names an unlisted step."""
-    listed_numbers = {step.number for step in counterexample.steps}
-    return [
-        f"step {step.number}: {step.reason!r}"
-        for step in counterexample.steps
-        if not step.reason or not _named_steps(f"{step.text} {step.reason}") <= listed_numbers
+def false_diagram(counterexample) -> list[str]:
+    """Return the arrows, bars, walls and counts of the diagram that the trace refutes."""
+    facts = DiagramFacts(counterexample)
+    diagram = counterexample.diagram
+    checks = [
+        (facts.has_step, diagram.steps),
+        (facts.has_arrow, diagram.arrows),
+        (facts.has_call, diagram.calls),
+        (facts.has_wall, diagram.walls),
     ]
+    return [repr(item) for is_true, items in checks for item in items if not is_true(item)]
 
 
-def false_situation(counterexample) -> list[str]:
-    """Return the sentences about the world and a stall's loops that the trace refutes."""
-    events = counterexample.trace[: _end_of_last_step(counterexample)]
-    last_events = {
-        event.node: event.kind for event in events if event.kind in ("start", "crash", "remove")
-    }
-    absent_nodes = {node for node, kind in last_events.items() if kind != "start"}
-    trace = counterexample.trace
-    end = counterexample.violation.time
-    started_nodes = {event.node for event in trace.select("start") if event.time <= end}
-    absent_nodes |= set(trace.members(trace.after(len(events) - 1))) - started_nodes
-    cuts = [event.kind for event in events if event.kind in ("partition", "heal")]
-    is_partitioned = cuts[-1:] == ["partition"]
-    sends = Counter(
-        (event.node, class_name_of(event.data), event.peer)
-        for event in events
-        if event.kind in ("send", "duplicate")
-    )
+class DiagramFacts:
+    """The events behind a diagram. Only where steps begin and end is taken from the recording."""
 
-    def is_false(text):
-        if "All nodes have been up" in text:
-            return bool(absent_nodes) or is_partitioned
-        if text.startswith("The cluster has"):
-            named_nodes = set(re.findall(r"(\w+) is (?:down|gone)", text))
-            for names in re.findall(r"At the end, (.*?) are down", text):
-                named_nodes.update(re.split(", | and ", names))
-            is_complete = named_nodes == absent_nodes or "more faults" in text
-            is_cut_invented = "cut off from" in text and not is_partitioned
-            return is_cut_invented or not (named_nodes <= absent_nodes and is_complete)
-        if loop := re.match(r"This repeats ([\d,]+) times", text):
-            count = int(loop[1].replace(",", ""))
-            return any(
-                sends[send] < count for send in re.findall(r"(\w+) sends (\w+) to (\w+)", text)
-            )
-        return False
+    def __init__(self, counterexample):
+        self.trace = counterexample.trace
+        self.diagram = counterexample.diagram
+        self.recording = counterexample.recording or recording_of(self.trace)
+        self.numbers = {step.number for step in self.diagram.steps}
+        end = counterexample.violation.time
+        self.steps = [step for step in self.recording.steps if step.time <= end]
 
-    lines = counterexample.picture["debugger"]["situation"]
-    return [line["text"] for line in lines if is_false(line["text"])]
+    def _step(self, number):
+        return self.recording.steps[number - 1]
 
+    def _event(self, number):
+        return self.trace[self._step(number).first_seq]
 
-def _end_of_last_step(counterexample):
-    total = counterexample.picture["debugger"]["total"]
-    return max(step.end_seq for step in counterexample.recording.steps[:total])
+    def has_step(self, listed):
+        step = self._step(listed.number)
+        equals = [
+            other for other in self.steps if (other.node, other.text) == (step.node, step.text)
+        ]
+        is_same = (listed.node, listed.time, listed.text) == (step.node, step.time, step.text)
+        return is_same and step in equals and listed.repeats <= len(equals)
 
+    def has_arrow(self, arrow):
+        event = self._event(arrow.end)
+        is_drawn = {arrow.start, arrow.end} <= self.numbers and arrow.start < arrow.end
+        if not is_drawn or event.node != arrow.receiver or arrow.is_lost != (event.kind == "drop"):
+            return False
+        if not arrow.label:
+            return arrow.start in self._causes(arrow.end)
+        sender = self._step(arrow.start)
+        return sender.node == event.peer and any(
+            send.peer == arrow.receiver
+            and kind_of(send.data) == arrow.label
+            and self.recording.step_at(send.seq) is sender
+            for send in self.trace.select("send", node=sender.node)
+        )
 
-def _named_steps(text):
-    return {int(number.replace(",", "")) for number in re.findall(r"\bstep (\d[\d,]*\b)", text)}
+    def _causes(self, number):
+        while number := self._step(number).cause:
+            yield number
+
+    def has_call(self, call):
+        numbers = defaultdict(dict)  # by call, and then by the kind of event
+        for event in self.trace.select(*CLIENT_KINDS, node=call.client):
+            if (step := self.recording.step_at(event.seq)) and step.time <= self.diagram.end_time:
+                numbers[event.id][event.kind] = step.number
+        calls = [steps for steps in numbers.values() if steps["invoke"] == call.start]
+        if call.end is not None:
+            return any(call.end in steps.values() for steps in calls)
+        # A later step at the time of the violation is not part of the failure.
+        return any(steps.get("ok", math.inf) > max(self.numbers) for steps in calls)
+
+    def has_wall(self, wall):
+        """Return whether no message that is sent while the wall stands gets through it."""
+        start = self._step(wall.start).end_seq
+        end = self.steps[-1].first_seq if wall.end is None else self._step(wall.end).first_seq
+        events = self.trace[start:end]
+        sent = {event.id for event in events if event.kind == "send"}
+        nodes = {node for side in wall.sides for node in side}
+        return all(
+            any({event.node, event.peer} <= set(side) for side in wall.sides)
+            for event in events
+            if event.kind == "deliver" and event.id in sent and {event.node, event.peer} <= nodes
+        )
 
 
 class TraceFacts:
