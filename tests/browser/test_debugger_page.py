@@ -20,7 +20,7 @@ OUTLINE_FIELDS = ("number", "kind", "node", "time", "text", "cause")
 
 
 def open_report(page: Page, document: dict[str, Any]) -> FrameLocator:
-    page.set_content(f"<!DOCTYPE html>{Replay(document, layout='compact').fragment()}")
+    page.set_content(f"<!DOCTYPE html>{Replay(document, layout='compact').fragment(still=False)}")
     return page.frame_locator("iframe")
 
 
@@ -202,10 +202,7 @@ def test_a_message_leads_to_the_steps_that_send_and_receive_it(page: Page, tmp_p
 def test_the_list_follows_a_node_searches_and_says_why(page: Page):
     player = open_report(page, debugged_run())
     numbers = player.locator(".lk-step-row > i")
-    expect(numbers).to_have_text(["3", "5"])
-    expect(player.locator(".lk-graph-dot")).to_have_count(2)
-    player.get_by_role("button", name="All 5").click()
-    expect(player.locator(".lk-graph-arrow")).to_have_count(2)
+    expect(numbers).to_have_text(["1", "2", "3", "4", "5"])
 
     player.get_by_label("Follow one node").select_option("n1")
     expect(numbers).to_have_text(["1", "3", "5"])
@@ -220,7 +217,7 @@ def test_the_list_follows_a_node_searches_and_says_why(page: Page):
     page.keyboard.press("Enter")
     expect_step(player, 2)
 
-    page.evaluate("frames[0].postMessage({ labkit: 'show-step', step: 4 }, '*')")
+    page.evaluate("frames[0].postMessage({ labkit: 'show-step', step: 4, view: 'debugger' }, '*')")
     expect_step(player, 4)
 
 

@@ -1,13 +1,17 @@
-"""A failure's report in its host page: the height of its replay, its evidence, and scrolling."""
+"""A failure's report in its host page: its diagram, its replay, and scrolling."""
 
 import pytest
-from playwright.sync_api import Page, expect
+from playwright.sync_api import Browser, Locator, Page, expect
 
-from labkit import Node
-from labkit.explore import explore
-from labkit.explore.counterexamples.counterexample_view import counterexample_html
+from labkit.explore.counterexamples.counterexample_view import (
+    counterexample_html,
+    story_html,
+    verdict_html,
+)
 from labkit.view import Replay
+from tests.harness.axe import violations
 from tests.harness.browser import inspect
+from tests.view.failures import failure
 from tests.view.runs import eventful_run
 
 # As much of JupyterLab as a report looks at. The cell begins at the lower edge of the window.
@@ -25,21 +29,9 @@ BEFORE_A_TALL_CELL = '<div class="jp-Cell jp-mod-active" style="height:3000px"><
 AFTER_RUN_ALL = f'<div class="jp-Cell"></div>{AFTER_SHIFT_ENTER}'
 
 
-class Fragile(Node):
-    def start(self):
-        self.after(0.1, self.tick, 3)
-
-    def tick(self, left):
-        self.share = 1 / left
-        self.after(0.1, self.tick, left - 1)
-
-
 @pytest.fixture(scope="module")
 def report() -> str:
-    counterexample = explore(Fragile, runs=1, workers=1, progress=False).counterexample
-    situation = [{"text": "n1 counts down.", "step": 1}]
-    counterexample.picture["debugger"]["situation"] = situation
-    return counterexample_html(counterexample)
+    return counterexample_html(failure("restart"))
 
 
 def test_the_frame_grows_and_shrinks_with_the_views_and_keeps_the_theme(page: Page) -> None:
@@ -78,30 +70,84 @@ def test_only_an_awaited_report_scrolls_into_view(page, report, prompt, later_ce
     assert (distance > 0) is scrolls
 
 
-def test_the_verdict_the_list_and_the_code_share_the_window_and_stay_there(page: Page, report):
+def choose(screen: Page | Locator, words: str) -> None:
+    screen.get_by_role("radio", name=words).click()
+
+
+def pane_of(screen: Page | Locator) -> Locator:
+    return screen.locator(".lkf-pane:visible")
+
+
+def test_the_verdict_the_diagram_and_the_code_share_the_window(page: Page, report):
     page.set_content(NOTEBOOK.format(prompt="[*]:", report="", later_cells=BEFORE_A_TALL_CELL))
     page.locator(".jp-WindowedPanel-outer").evaluate("element => element.scrollTop = 2000")
     page.locator(".jp-OutputArea").evaluate(
         "(area, html) => area.append(new Range().createContextualFragment(html))", report
     )
-    player = page.frame_locator("iframe")
-    for link in (player.locator("[aria-current=step]"), page.get_by_role("button", name="step 1")):
-        link.click()
-        expect(page.locator(".said > strong")).to_be_in_viewport(ratio=1)
-        expect(page.locator("iframe")).to_be_in_viewport(ratio=1)
-        expect(player.locator(".lk-marked-line")).to_be_in_viewport()
-    expect(player.locator(".lk-step > header")).to_contain_text("Step 1")
+    for part in (".said > strong", ".lk-failure img", ".lkf-pane:visible", ".lkf-doors"):
+        expect(page.locator(part)).to_be_in_viewport(ratio=1)
+    expect(page.locator("iframe")).to_be_hidden()
+    assert violations(page) == []
 
 
-def test_the_evidence_is_listed_only_where_the_debugger_cannot_show_it(page: Page, report):
+def test_a_click_and_the_arrow_keys_choose_an_event_without_scripts(browser: Browser, report):
+    with browser.new_context(java_script_enabled=False) as context:
+        page = context.new_page()
+        page.set_content(f"<!DOCTYPE html>{report}")
+        choose(page, "n1 restarts")
+        expect(pane_of(page)).to_contain_text("def start(self):")
+        page.keyboard.press("ArrowUp")
+        expect(pane_of(page)).to_contain_text("def put(")
+        expect(page.get_by_role("button")).to_have_count(0)
+
+
+def test_two_equal_reports_on_one_page_do_not_interfere(page: Page, report):
+    page.set_content(f"<!DOCTYPE html>{report}{report}")
+    first, second = page.locator(".lk-failure").all()
+    choose(first, "n1 restarts")
+    choose(second, "the write returns")
+    expect(pane_of(first)).to_contain_text("def start(")
+    expect(pane_of(second)).to_contain_text("def put(")
+    second.get_by_role("button", name="Debugger").click()
+    expect(second.locator("iframe")).to_be_visible()
+    expect(first.locator("iframe")).to_be_hidden()
+
+
+def test_both_buttons_open_at_the_chosen_event_and_follow_a_later_choice(page: Page, report):
+    steps = {step.captions[0]: step for step in failure("restart").steps if step.captions}
+    events = [steps["n1 restarts"], steps["the read returns 0"]]
     page.set_content(f"<!DOCTYPE html>{report}")
-    evidence = page.locator(".evidence")
-    expect(evidence).to_have_count(1)
-    expect(evidence).to_be_hidden()
-    page.emulate_media(media="print")
-    expect(evidence).to_be_visible()
+    player = page.frame_locator("iframe")
+    for name in ("Debugger", "Animation", "Debugger"):
+        choose(page, events[0].captions[0])
+        page.get_by_role("button", name=name).click()
+        for event in events:
+            choose(page, event.captions[0])
+            if name == "Debugger":
+                header = player.locator(".lk-step > header b").first
+                expect(header).to_have_text(f"Step {event.number}")
+            else:
+                expect(player.locator(".lk-step")).to_have_count(0)
+                expect(player.locator(".lk-clock")).to_contain_text(f"{event.time:.3f}")
+    page.get_by_role("button", name="Debugger").click()
+    expect(page.locator("iframe")).to_be_hidden()
 
-    # An untrusted notebook loses the frame.
-    page.emulate_media(media="screen")
-    page.locator("iframe").evaluate("frame => frame.remove()")
-    expect(evidence).to_be_visible()
+
+def test_the_task_stands_beside_the_diagram_until_an_event_is_chosen(page: Page):
+    story = story_html(failure("restart"), task="<p>Keep the value.</p>")
+    page.set_content(f"<!DOCTYPE html>{verdict_html(story)}")
+    expect(pane_of(page)).to_have_text("Keep the value.")
+    choose(page, "n1 restarts")
+    expect(pane_of(page)).to_contain_text("def start(")
+    page.get_by_text("Back to the task").click()
+    expect(pane_of(page)).to_have_text("Keep the value.")
+
+
+def test_paper_has_the_diagram_and_the_code_but_no_buttons(page: Page, report):
+    page.set_content(f"<!DOCTYPE html>{report}")
+    page.get_by_role("button", name="Debugger").click()
+    page.emulate_media(media="print")
+    expect(page.locator(".lk-failure img")).to_be_visible()
+    expect(pane_of(page)).to_have_count(1)
+    expect(page.locator(".lkf-doors")).to_be_hidden()
+    expect(page.locator("iframe")).to_be_hidden()

@@ -90,10 +90,11 @@ def step_of(document: Document, number: int) -> Document:
 
 
 def open_step(page: Page, document: Document, number: int) -> Locator:
-    page.set_content(f"<!DOCTYPE html>{Replay(document, layout='compact').fragment()}")
+    page.set_content(f"<!DOCTYPE html>{Replay(document, layout='compact').fragment(still=False)}")
     panel = page.frame_locator("iframe").locator(".lk-step")
     panel.wait_for()
-    page.evaluate("step => frames[0].postMessage({ labkit: 'show-step', step }, '*')", number)
+    message = {"labkit": "show-step", "step": number, "view": "debugger"}
+    page.evaluate("message => frames[0].postMessage(message, '*')", message)
     expect_step(panel, number)
     return panel
 
@@ -355,7 +356,7 @@ def test_forged_calls_do_not_break_the_panel(page, document):
 def test_the_panel_is_accessible_and_hides_nothing_beyond_its_edge(
     page, document, tmp_path, width, theme
 ):
-    document["debugger"]["opening"] = DEPOSITING
+    document["debugger"]["diagram"]["opening"] = DEPOSITING
     page.set_viewport_size({"width": width, "height": 600})
     page.emulate_media(color_scheme=theme)
     page.goto(Replay(document).save(tmp_path / "replay.html").as_uri())

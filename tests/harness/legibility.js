@@ -198,8 +198,7 @@ function findClipper({ element, lines }, root) {
 
 function visibleShapes(root, orders) {
   return [...root.querySelectorAll("svg :is(path, circle, ellipse, rect, line, polygon, polyline)")]
-    // The diagram beside the debugger's list has its own column, and is clipped when that scrolls.
-    .filter((element) => isVisible(element) && !element.closest(".lk-graph"))
+    .filter((element) => isVisible(element))
     .map((element) => ({
       element,
       order: orders.get(element),

@@ -28,28 +28,27 @@ def test_the_instructions_lead_from_the_verdict_to_the_stale_value(lab: Lab) -> 
     lab.run_all(page)
     lab.wait_idle(page)
     report = page.locator(".labkit-result")
-    debugger = report.frame_locator("iframe")
-    marked_line = debugger.locator(".lk-marked-line")
+    pane = report.locator(".lkf-pane:visible")
 
     follow("Read the verdict")
     expect(report.locator(".said > strong")).to_contain_text("of 100 coffees")
-    # She goes on getting coffees, so this is no stall.
-    expect(report).not_to_contain_text("last progress", use_inner_text=True)
+    follow("The red one violates the rule")
+    expect(report.get_by_role("radio", name="Ann goes on to coffee")).to_be_checked()
 
-    follow("Click the step in which Ann goes on to the next coffee")
-    debugger.locator(".lk-step-row").filter(has_text="Ann goes on to coffee").click()
+    follow("One condition should have made Ann retry, but is `false`")
+    follow("The value that it read stands beside it")
+    condition = pane.locator("span").filter(has_text="while not self.served")
+    expect(condition.locator("em")).to_have_text("false · self.served = True")
+    expect(condition).to_be_in_viewport(ratio=1)
 
-    follow("One condition should have made her retry, but is `false`. Click that line")
-    expect(marked_line).to_contain_text("while not self.served")
-    expect(marked_line.get_by_text("false", exact=True)).to_be_in_viewport()
-    marked_line.locator("code").first.click()
-    value = marked_line.locator(".lk-value-chip").filter(has_text="served True")
-    expect(value).to_be_in_viewport(ratio=1)
+    follow("Click Ann's earlier step in the diagram, and find the line that wrote this value")
+    report.get_by_role("radio", name="Ann orders coffee 2").click()
+    write = pane.locator(".ran").filter(has_text="self.served = True", has_not_text="while")
+    expect(write).to_be_in_viewport(ratio=1)
 
-    follow("Click the step beside that value, to go back to the line that wrote it")
-    value.get_by_role("link").click()
-    expect(marked_line).to_contain_text("self.served = True")
-    expect(marked_line).to_be_in_viewport(ratio=1)
+    follow("the button **Debugger** opens the whole run")
+    report.get_by_role("button", name="Debugger").click()
+    expect(report.frame_locator("iframe").locator(".lk-step-body")).to_contain_text("self.served")
 
     follow("Fix the code, and run both cells again")
     first_line = "await self.ask_for(number)"

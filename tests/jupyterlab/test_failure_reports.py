@@ -1,11 +1,14 @@
 """What a learner sees of a failure on a laptop, after Shift+Enter."""
 
+import nbformat
 from playwright.sync_api import Locator, Page, expect
 
 from labkit.catalog import cells
+from labkit.explore.counterexamples.counterexample_view import counterexample_html
 from tests.harness.lab import Lab
 from tests.harness.suites import COURSE
 from tests.labs.test_stages import program_after
+from tests.view.failures import failure
 
 GIVEN, SOLUTION = cells.read_sources(COURSE.lab("raft-election").solved)
 FAULTY = SOLUTION.replace("self.votes = {self.id}", "self.votes = {self.name}")
@@ -48,8 +51,8 @@ def shift_enter(page: Page, index: int, position: str) -> Locator:
     return cell
 
 
-def wait_for_replay(cell: Locator) -> None:
-    cell.frame_locator("iframe").locator(".lk-step-row").first.wait_for(timeout=60_000)
+def wait_for_diagram(cell: Locator) -> None:
+    cell.locator(".lkf-doors").wait_for(timeout=60_000)
 
 
 def test_a_new_verdict_comes_into_view_unless_the_learner_has_scrolled_away(lab: Lab) -> None:
@@ -62,9 +65,9 @@ def test_a_new_verdict_comes_into_view_unless_the_learner_has_scrolled_away(lab:
 
     for number, (_, position) in enumerate(calls):
         cell = shift_enter(page, 1 + 2 * number, position)
-        wait_for_replay(cell)
+        wait_for_diagram(cell)
         expect(cell.locator(".said > strong").first).to_be_in_viewport(ratio=1)
-        expect(cell.locator("iframe")).to_be_in_viewport(ratio=1)
+        expect(cell.locator(".lk-failure")).to_be_in_viewport(ratio=1)
 
     cell = shift_enter(page, len(sources) - 2, "center")
     expect(cell.locator(".jp-InputPrompt")).to_contain_text("*")
@@ -78,7 +81,7 @@ def test_a_new_verdict_comes_into_view_unless_the_learner_has_scrolled_away(lab:
     assert page.locator(SCROLLER).evaluate("scroller => scroller.scrollTop") == 0
 
 
-def test_a_labs_check_shows_its_track_and_task_once_and_then_the_debugger(lab: Lab) -> None:
+def test_a_labs_check_shows_its_track_and_task_once_and_then_the_diagram(lab: Lab) -> None:
     code = f"{GIVEN}\n\n{program_after('raft-election', 1)}"
     edit = "Raft.edited = True"
     call = 'from labkit.course import check\ncheck("raft-election")'
@@ -96,6 +99,36 @@ def test_a_labs_check_shows_its_track_and_task_once_and_then_the_debugger(lab: L
 
     shift_enter(page, 2, "center")
     cell = shift_enter(page, 3, "center")
-    wait_for_replay(cell)
-    for part in (".lk-track .done", ".lk-goal", "iframe"):
+    wait_for_diagram(cell)
+    for part in (".lk-track .done", ".lk-goal", ".lk-failure img"):
         expect(cell.locator(part)).to_be_in_viewport(ratio=1)
+
+
+def test_the_notebooks_keys_work_after_a_click_on_an_event(lab: Lab) -> None:
+    sources = ["from tests.view.failures import failure\nfailure('restart')", "6 * 7"]
+    page = lab.open(lab.write("keys.ipynb", *sources), width=1366, height=650)
+    cell = shift_enter(page, 0, "start")
+    wait_for_diagram(cell)
+    cell.get_by_role("radio", name="n1 restarts").click()
+    page.keyboard.press("ArrowUp")
+    expect(cell.locator(".lkf-pane:visible")).to_contain_text("def put(")
+
+    page.keyboard.press("Shift+Enter")
+    expect(cell.locator(".jp-InputPrompt")).to_have_text("[2]:")
+    page.keyboard.press("Shift+Enter")
+    expect(page.locator(".jp-OutputArea-output").last).to_have_text("42")
+
+
+def test_an_untrusted_notebook_shows_the_figure_and_one_listing_without_controls(lab: Lab) -> None:
+    path = lab.write("untrusted.ipynb", "check()")
+    notebook = nbformat.read(lab.root / path, as_version=4)
+    data = {"text/html": counterexample_html(failure("restart"))}
+    notebook.cells[0].outputs = [nbformat.v4.new_output("display_data", data)]
+    nbformat.write(notebook, lab.root / path)
+
+    output = lab.open(path, width=1366, height=650).locator(".jp-OutputArea-output")
+    expect(output.get_by_role("img", name="A space-time diagram")).to_be_visible()
+    expect(output.locator("style, script")).to_have_count(0)
+    expect(output.locator(":is(input, button, iframe):visible")).to_have_count(0)
+    header, body = output.locator("pre:visible").inner_text().splitlines()
+    assert header.index("def get(") < body.index("return Value(")

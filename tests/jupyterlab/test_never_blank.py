@@ -26,7 +26,7 @@ CELLS = {
     "editor": "editor",
     "challenge": "challenge('split the vote')",
     "session": "debug(failure('timetable'))",
-    "replay": "failure('timetable')",
+    "replay": "failure('timetable').view()",
 }
 WIDGETS = ("view", "question", "editor", "challenge", "session")
 PICTURE = ".lk-node, .op, .answers, img, svg, iframe"

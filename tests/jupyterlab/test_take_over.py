@@ -1,7 +1,7 @@
 """Taking over a replay in JupyterLab, and steering the live cluster with the mouse."""
 
 import pytest
-from playwright.sync_api import Locator, Page, expect
+from playwright.sync_api import expect
 
 from tests.harness.browser import inspect
 
@@ -17,21 +17,6 @@ RUN_NEW_CELL = """code => {
   return window.jupyterapp.commands.execute("notebook:run-cell");
 }"""
 RESTART = "() => window.jupyterapp.shell.currentWidget.sessionContext.session.kernel.restart()"
-NOTE_INPUT = """() => {
-  addEventListener("message", ({data}) => { window.hasInput ||= data?.labkit === "input"; });
-  // Just after a change of layout, the browser may still send the wheel to the page itself.
-  addEventListener("wheel", () => { window.hasInput = true; });
-}"""
-
-
-def scroll_with_the_wheel(page: Page, target: Locator) -> None:
-    """Scroll within a replay. Its page holds a new output in place until it hears of that."""
-    target.wait_for()
-    page.evaluate(NOTE_INPUT)
-    page.mouse.move(900, 600)
-    page.mouse.wheel(0, 1)
-    page.wait_for_function("window.hasInput")
-    expect(target).to_be_in_viewport(ratio=1)
 
 
 def test_a_replay_is_taken_over_in_place_while_its_kernel_lives(lab):
@@ -42,7 +27,8 @@ def test_a_replay_is_taken_over_in_place_while_its_kernel_lives(lab):
     frame = page.locator(".labkit-replay iframe")
     button = page.frame_locator(".labkit-replay iframe").get_by_text("Take over from here")
 
-    scroll_with_the_wheel(page, button)
+    page.locator(".lkf-doors").get_by_role("button", name="Debugger").click()
+    expect(button).to_be_in_viewport(ratio=1)
     button.click()
     panel = page.locator(".labkit-replay .lk-steering")
     violation = panel.locator(".lk-steering-violation")
@@ -86,7 +72,8 @@ class Countdown(Node):
 
 explore(Countdown, model=SystemModel(clusters=(1,), faults=()), runs=1, workers=1)
 """
-SHOW_STEP = "(frame, step) => frame.contentWindow.postMessage({ labkit: 'show-step', step }, '*')"
+SHOW_STEP = """(frame, step) =>
+  frame.contentWindow.postMessage({ labkit: "show-step", step, view: "debugger" }, "*")"""
 
 
 @pytest.mark.audit  # It takes over a longer run.
@@ -96,6 +83,7 @@ def test_a_step_that_was_not_saved_is_opened_and_taken_over_through_the_kernel(l
     lab.wait_idle(page)
     debugger = page.frame_locator(".labkit-replay iframe")
 
+    page.locator(".lkf-doors").get_by_role("button", name="Debugger").click()
     debugger.get_by_role("button", name="All 3001").click()
     page.locator(".labkit-replay iframe").evaluate(SHOW_STEP, 1501)
     expect(debugger.locator(".lk-step > header")).to_contain_text("Step 1501")

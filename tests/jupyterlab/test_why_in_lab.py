@@ -24,6 +24,8 @@ def test_a_note_opens_the_run_of_the_program_without_its_line(lab: Lab) -> None:
     note.click()
     run = listing.locator(".run")
     expect(run.locator(".said > strong")).to_contain_text("went back from term", timeout=60_000)
+    expect(run.locator(".lkf-pane:visible")).to_contain_text("self.term")
+    run.get_by_role("button", name="Debugger").click()
     expect(run.frame_locator("iframe").locator(".lk-marked-line")).to_contain_text("self.term")
     expect(run).not_to_contain_text("Hint", use_inner_text=True)
     expect(line.locator(".removed").first).to_be_visible()

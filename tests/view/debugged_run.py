@@ -82,8 +82,16 @@ def debugged_run() -> dict[str, Any]:
         "sources": [{"label": "In [3]", "lines": SOURCE.splitlines()}],
         "steps": steps,
         "total": len(steps),
-        "listed": [{"number": 3, "reason": MARKUP}, {"number": 5, "reason": ""}],
+        "diagram": {
+            "steps": [listed(steps[2], "context"), listed(steps[4], "violation")],
+            "opening": 5,
+        },
         "evidence": [fact],
         "notices": [f"Some output is missing. {MARKUP}"],
     }
     return document
+
+
+def listed(step: dict[str, Any], role: str) -> dict[str, Any]:
+    fields = {name: step[name] for name in ("number", "time", "node", "text")}
+    return fields | {"captions": [MARKUP], "role": role}

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from labkit.view.cited import cited_steps
 from tests.harness.frontend import run_with_frontend
 from tests.view.debugged_run import debugged_run
 
@@ -124,21 +123,13 @@ def test_malformed_steps_are_dropped_or_repaired(tmp_path):
 @pytest.mark.usefixtures("nodejs")
 def test_no_step_is_called_violating_if_the_run_opens_at_its_evidence(tmp_path):
     document = debugged_run()
-    document["debugger"]["opening"] = 3
+    document["debugger"]["diagram"] = {"steps": [{"number": 3, "role": "evidence"}], "opening": 3}
     expression = "[record.violatingStep, record.openingStep.number]"
     assert evaluate(expression, document, tmp_path) == [None, 3]
 
 
 @pytest.mark.usefixtures("nodejs")
-def test_a_violation_at_a_client_opens_at_the_code_that_answered_it(tmp_path):
-    document = debugged_run()
-    document["debugger"]["steps"][-1] |= {"kind": "client", "cause": 3, "lines": []}
-    expression = "[record.violatingStep.number, record.firstShownStep.number]"
-    assert evaluate(expression, document, tmp_path) == [5, 3]
-
-
-@pytest.mark.usefixtures("nodejs")
-def test_a_step_opens_at_the_line_whose_message_a_key_step_receives(tmp_path):
+def test_a_step_opens_at_the_line_whose_message_a_step_of_the_diagram_receives(tmp_path):
     lines = ["def heal(self):", "    self.send('n2', Drop(15))", "    self.send('n3', Drop(1))"]
     visits = [{"line": 2}, {"line": 3}]
     sender = {
@@ -154,8 +145,3 @@ def test_a_step_opens_at_the_line_whose_message_a_key_step_receives(tmp_path):
       openingVisit(callsOf(step(1), record.sources), step(1), null, [], [step(key)]).statement.first
     )"""
     assert evaluate(expression, document, tmp_path) == [2, 3]
-
-
-@pytest.mark.parametrize("debugger", [None, 3, {"evidence": [[]]}, {"steps": [{}]}])
-def test_a_malformed_debugger_cites_no_steps(debugger):
-    assert cited_steps(debugged_run() | {"debugger": debugger}) == []
