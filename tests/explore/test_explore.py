@@ -39,7 +39,7 @@ def test_a_search_finds_shrinks_and_reports_a_violation():
     assert counterexample.original_length > counterexample.length
     assert counterexample.replay().violation == counterexample.violation
     assert counterexample.trace.marks[0]["seq"] == counterexample.violation.seq
-    for part in ("Violated: Election Safety", "two leaders in term", "receives Vote("):
+    for part in ("Violated: Election Safety", "two leaders in term", "votes for"):
         assert part in str(report)
 
 
@@ -118,7 +118,8 @@ def test_the_exhaustive_strategy_returns_the_same_kind_of_report():
     report = all_orders(Door, None, nobody_passes, depth=40)
     assert report.strategy == "exhaustive" and report.counterexample is not None, report
     assert report.counterexample.replay().violation == report.counterexample.violation
-    assert "Choice(" in report.counterexample.as_test() and "Late" in str(report)
+    assert "Choice(" in report.counterexample.as_test()
+    assert "Found by exhaustive search" in str(report)
 
     @invariant
     def closed_at_first(moment):

@@ -4,6 +4,7 @@ secret.
 
 import json
 import os
+import re
 import subprocess
 import zipfile
 from pathlib import Path
@@ -92,6 +93,7 @@ def test_a_late_notebook_with_another_name_gets_its_raw_points_and_a_seed_for_ea
     assert results["score"] == 3 and "echo (1).ipynb" in results["output"]
     assert [(test["score"], test["max_score"]) for test in results["tests"]] == [(3, 3), (0, 1)]
     assert 'check("echo", part="adversary", seed=' in results["tests"][1]["output"]
+    assert re.search(r"^  \d\.\d{3} s, step \d+ +\w+ receives", results["tests"][1]["output"], re.M)
     key = (course / "course.key").read_text().strip()
     assert not [
         secret for secret in (key, echo.Seeds(key).secret("echo")) if secret in json.dumps(results)

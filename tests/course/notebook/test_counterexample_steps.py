@@ -40,7 +40,7 @@ def inject_faults(s: Scenario) -> None:
 
 
 @pytest.mark.usefixtures("slow")
-def test_every_crash_restart_and_partition_is_listed_in_order():
+def test_of_many_faults_a_few_are_listed_in_order_and_the_others_are_counted():
     never = Rule("Never", "No run is right.", "liveness")
     never.on_end(lambda past: Violation("no", ["n1"]))
     part = Part("all", "Nothing is right", 1, inject_faults, (never,), size=3)
@@ -50,6 +50,6 @@ def test_every_crash_restart_and_partition_is_listed_in_order():
     fault_steps = [
         f"{step.node} {step.text}" for step in result.counterexample.steps if step.is_fault
     ]
-    assert len(fault_steps) == 7 and "is partitioned" in fault_steps[-1], fault_steps
-    assert [line.split()[0] for line in fault_steps[:6]] == ["n1", "n1", "n2", "n2", "n3", "n3"]
+    assert fault_steps == ["n1 restarts", "n2 restarts", "network is partitioned: n1 | n2 n3"]
+    assert result.counterexample.summary.endswith("without 1 of the faults")
     assert len(result.counterexample.steps) <= 20

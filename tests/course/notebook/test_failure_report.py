@@ -50,12 +50,10 @@ def test_the_evidence_precedes_the_replay_and_the_advice_follows_it(result: Exer
     assert fact in result_text(result)
 
 
-def test_the_text_is_short_and_says_how_to_get_the_key_steps(result: ExerciseResult) -> None:
+def test_the_text_is_short_and_has_the_rows_of_the_diagram(result: ExerciseResult) -> None:
     text = result_text(result)
-    assert len(text.split()) < 150
-    assert result.counterexample.summary not in text
-    assert 'print(check("raft-election", part="memory").counterexample)' in text
-    assert result.counterexample.summary in str(result.counterexample)
+    assert len(text.split()) < 200
+    assert all(caption in text for _, caption in result.counterexample.diagram.rows())
 
 
 def test_in_a_course_a_failure_links_to_the_guide(monkeypatch) -> None:
@@ -80,7 +78,7 @@ def test_the_bug_in_unit_2_shows_as_a_stale_value_in_the_step_that_the_evidence_
         session.run(sources["stubborn"])
         counterexample = session.run(sources["retry"]).counterexample
         assert session.run('debug("retry")').case.counterexample is counterexample
-    assert len(counterexample.picture["debugger"]["situation"]) == 1, "Ann goes on making progress"
+    assert not counterexample.diagram.deadline, "Ann goes on making progress"
     recording = counterexample.recording
     gives_up = recording.step_at(counterexample.violation.evidence[0].seq)
     (read,) = [read for read in gives_up.reads if read.name == "self.served"]

@@ -29,8 +29,8 @@ def test_a_counterexample_is_small_and_reproducible(missed_decision):
     assert again.trace.digest() == missed_decision.trace.digest()
 
 
-def test_the_steps_of_a_missed_decision_mention_the_crash(missed_decision):
-    assert any(step.text == "crashes" and step.is_fault for step in missed_decision.steps)
+def test_the_steps_of_a_missed_decision_mention_the_restart(missed_decision):
+    assert any(step.text == "restarts" and step.is_fault for step in missed_decision.steps)
     actions = [fault.action for fault in missed_decision.faults]
     assert actions in (["restart"], ["crash", "restart"])
 

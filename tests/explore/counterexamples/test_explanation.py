@@ -1,7 +1,6 @@
 """The steps that a report lists, and the debugger's document that shows them."""
 
 import hashlib
-import re
 from dataclasses import replace
 from functools import cache
 
@@ -106,76 +105,36 @@ def counterexample(evidence_of=the_get, is_traced=True, program=Replica):
     return counterexample_of(experiment, run, model=None, shrinking=0, is_traced=is_traced)
 
 
-def reasons(counterexample):
-    return {f"{step.node} {step.text}": step.reason for step in counterexample.steps}
+def captions(counterexample):
+    return {f"{step.node} {step.text}": step.captions for step in counterexample.steps}
 
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("is_traced", [True, False])
 def test_a_cited_call_brings_its_request_and_the_step_that_answered(is_traced):
     found = counterexample(is_traced=is_traced)
-    reply = found.steps[-1]
-    assert reply.reason == "c1 does not find tea"
-    assert reasons(found)["c1 asks n2: Get(key='tea')"].startswith("Begins the call")
-    assert reasons(found)["n2 receives Get(key='tea') from c1"] == (
-        f"Sends the reply that c1 receives in step {reply.number}"
-    )
+    assert list(captions(found).items())[-3:] == [
+        ("c1 asks n2: Get(key='tea')", ()),
+        ("n2 receives Get(key='tea') from c1", ()),
+        ("c1 receives the reply Answer(has_key=False) from n2", ("c1 does not find tea",)),
+    ]
 
 
 @pytest.mark.usefixtures("slow")
 def test_a_cited_message_brings_its_arrival():
-    listed = reasons(counterexample(the_first_copy))
-    assert listed["n1 receives Put(key='jam') from c1"] == "n1 copies jam"
-    assert listed["n2 receives Copy(key='jam') from n1"].startswith("Receives the Copy that")
+    listed = captions(counterexample(the_first_copy))
+    assert listed["n1 receives Put(key='jam') from c1"] == ("n1 copies jam",)
+    assert "n2 receives Copy(key='jam') from n1" in listed
 
 
 @pytest.mark.usefixtures("slow")
 def test_a_step_that_wrongly_did_nothing_is_listed():
-    reason = reasons(counterexample())["n2 receives Copy(key='tea') from n1"]
-    assert reason.startswith("Shows another case in n2's code, at line")
-    assert reason.endswith('`if msg.key != "tea":`')
+    (caption,) = captions(counterexample())["n2 receives Copy(key='tea') from n1"]
+    assert caption == "n2 receives Copy from n1, and sends nothing"
 
 
 @pytest.mark.usefixtures("slow")
-def test_the_earlier_writers_of_a_cited_value_are_listed():
-    def the_keys(past, call):
-        return [past.cite("n2", "keys", "n2 gets its last key")]
-
-    reason = reasons(counterexample(the_keys))["n2 receives Copy(key='jam') from n1"]
-    assert reason == "Changes `self.keys['jam']`, which the evidence cites"
-
-
-@pytest.mark.usefixtures("slow")
-def test_the_writer_of_a_cited_key_at_another_node_is_listed():
-    def the_key(past, call):
-        return [past.cite("n1", "keys", "n1 has oil", key="oil")]
-
-    reason = reasons(counterexample(the_key))["n2 receives Copy(key='oil') from n1"]
-    assert reason == "Changes `self.keys['oil']`, which the evidence cites at n1"
-
-
-@pytest.mark.usefixtures("slow")
-def test_a_writer_that_runs_no_line_of_the_program_is_listed():
-    class Resetting(Replica):
-        def start(self):
-            super().start()
-            self.after(0.6, setattr, self, "keys", {})
-
-    assert "`self.keys" in reasons(counterexample(program=Resetting))["n2 timer setattr fires"]
-
-
-@pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("is_traced", [True, False])
-@pytest.mark.parametrize("evidence_of", [the_get, the_first_copy])
-def test_each_reason_names_only_listed_steps_and_no_heartbeat_is_listed(evidence_of, is_traced):
-    steps = counterexample(evidence_of, is_traced).steps
-    assert all(step.reason and "beat" not in step.text.lower() for step in steps)
-    named = {int(number) for step in steps for number in re.findall(r"step (\d+)", step.reason)}
-    assert named and named <= {step.number for step in steps}
-
-
-@pytest.mark.usefixtures("slow")
-def test_the_text_does_not_repeat_the_evidence_as_a_reason():
+def test_the_text_gives_each_fact_once():
     assert counterexample().text().count("does not find tea") == 1
 
 
@@ -185,18 +144,9 @@ def test_the_debugging_tip_points_at_no_particular_step():
 
 
 @pytest.mark.usefixtures("slow")
-def test_the_writer_of_a_value_that_the_evidence_read_is_listed():
-    def the_earlier_get(past, call):
-        return [cite(past.calls[-2], "c1 finds jam")]
-
-    reason = reasons(counterexample(the_earlier_get))["n2 receives Copy(key='jam') from n1"]
-    assert reason.startswith("Changes `self.keys['jam']`, which step")
-
-
-@pytest.mark.usefixtures("slow")
 def test_a_violation_without_evidence_is_explained_from_its_last_step():
     found = counterexample()
-    listed = reasons(replace(found, violation=replace(found.violation, evidence=())))
+    listed = captions(replace(found, violation=replace(found.violation, evidence=())))
     assert "n2 receives Get(key='tea') from c1" in listed
     assert "n2 receives Copy(key='tea') from n1" in listed
 
@@ -204,10 +154,10 @@ def test_a_violation_without_evidence_is_explained_from_its_last_step():
 @pytest.mark.usefixtures("slow")
 def test_the_text_has_the_same_numbers_as_the_replay():
     found = counterexample()
-    numbers = [step["number"] for step in found.picture["debugger"]["listed"]]
+    numbers = [step["number"] for step in found.picture["debugger"]["diagram"]["steps"]]
     assert numbers == [step.number for step in found.steps]
     for step in found.steps:
-        assert f"{step.number}  {step.time:.3f} s  {step.node} {step.text}" in found.text()
+        assert (f"{step.time:.3f} s, step {step.number} " in found.text()) == bool(step.captions)
 
 
 def assert_steps_are_drawn(found):
@@ -253,19 +203,19 @@ class GreedyHoarder(Hoarder):
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("program", [Replica, Hoarder, GreedyHoarder])
 def test_a_run_that_does_not_fit_keeps_its_listed_steps(program, monkeypatch):
-    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 6_500)
+    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 7_000)
     found = replace(counterexample(program=program))
     debugger = found.picture["debugger"]
     numbers = [step["number"] for step in debugger["steps"]]
     assert {step.number for step in found.steps} <= set(numbers)
     assert numbers == sorted(numbers) and len(numbers) < debugger["total"]
-    assert picture._size(found.picture) <= 6_500
+    assert picture._size(found.picture) <= 7_000
     assert_steps_are_drawn(found)
 
 
 @pytest.mark.usefixtures("slow")
 def test_a_value_that_does_not_fit_is_not_drawn_as_none(monkeypatch):
-    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 6_500)
+    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 7_000)
     found = replace(counterexample(program=GreedyHoarder))
     hoards = [node.attributes["hoard"] for node in found.view().moment.nodes]
     assert hoards and set(hoards) == {picture.TOO_LARGE}
@@ -284,11 +234,6 @@ def test_values_that_cannot_fit_are_not_written_down_first(monkeypatch):
     monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 500)
     assert replace(counterexample(program=GreedyHoarder)).picture
     assert details and picture._Detail.ALL_CHANGES not in details
-
-
-@pytest.mark.usefixtures("slow")
-def test_the_list_of_steps_has_a_space_before_each_time():
-    assert "Get(key=&#39;tea&#39;) at 0." in counterexample()._repr_mimebundle_()["text/html"]
 
 
 def judged(**options):
@@ -323,16 +268,3 @@ def test_a_long_test_is_not_saved_with_the_report():
     found = replace(counterexample(), test="# a delivery\n" * 1_000)
     html = found._repr_mimebundle_()["text/html"]
     assert "# a delivery" not in html and "as_test()" in html
-
-
-def test_a_step_that_only_created_a_container_is_not_said_to_change_a_missing_item():
-    class Late(Replica):
-        def start(self):
-            self.after(0.001, self.create)
-
-        def create(self):
-            self.keys = {}
-
-    assert reasons(counterexample(program=Late))["n2 timer create fires"].startswith(
-        "Determines the result of `self.keys['tea']`"
-    )

@@ -65,12 +65,9 @@ def debugger_of_violation_in_count():
 @pytest.mark.usefixtures("slow")
 def test_a_violation_that_no_step_is_to_blame_for_opens_at_its_evidence():
     debugger = counterexample().picture["debugger"]
-    assert debugger["opening"] == debugger["evidence"][0]["step"] < debugger["total"]
-    assert debugger_of_violation_in_count()["opening"] is None
-
-
-def test_the_writer_of_a_cited_key_is_listed_before_later_steps_with_its_path():
-    assert 2 in [step.number for step in counterexample().steps]
+    assert debugger["diagram"]["opening"] == debugger["evidence"][0]["step"] < debugger["total"]
+    assert "violation" not in [step.role for step in counterexample().steps]
+    assert debugger_of_violation_in_count()["diagram"]["steps"][-1]["role"] == "violation"
 
 
 @pytest.mark.usefixtures("slow")

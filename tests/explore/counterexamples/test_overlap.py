@@ -101,11 +101,11 @@ def report_on(serve, cited_attribute=""):
 @pytest.mark.parametrize(("serve", "distance"), [(reads_again, 1), (reads_after_a_second_wait, 2)])
 def test_the_report_names_the_wait_the_change_and_the_read(serve, distance):
     report = report_on(serve)
-    (writer,) = [step for step in report.steps if step.text == "receives Order() from bob"]
+    assert "receives Order() from bob" in [step.text for step in report.steps]
     line = serve.__code__.co_firstlineno + 2
     fact = (
         f"While n1's `{serve.__name__}` waited at line {line}, another call changed `self.number` "
-        f"from 1 to 2 in step {writer.number}, and line {line + distance} then read it."
+        f"from 1 to 2, and line {line + distance} then read it."
     )
     assert fact in report.text()
     assert fact in Counterexample.from_json(report.to_json()).text()

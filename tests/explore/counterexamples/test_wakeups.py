@@ -1,4 +1,4 @@
-"""A report names the coroutine that a step resumes, in its evidence and in its list of steps."""
+"""A report names the coroutine that a step resumes, in its evidence and in its steps."""
 
 import asyncio
 from contextlib import suppress
@@ -133,7 +133,7 @@ def test_only_tracing_shows_what_a_plain_callback_resumes():
 def test_the_evidence_names_the_coroutine():
     experiment = experiment_with(sleeps)
     found = counterexample_of(experiment, experiment.run(Plan(0)), model=None, shrinking=0)
-    assert f"Step {found.steps[-1].number}: n1 wakes up in start." in found.text()
+    assert f"step {found.steps[-1].number}  n1 wakes up in start" in found.text()
 
 
 def wakeups(wait, detail):

@@ -76,7 +76,7 @@ def violation_of(scenario, *rules):
 def test_an_expectation_that_times_out_is_a_liveness_violation():
     violation = violation_of(expect_an_answer)
     assert (violation.property, violation.kind, violation.time) == ("Progress", "liveness", 0.3)
-    assert "n1 gets an answer, but this did not happen within 0.3 s" in violation.message
+    assert "n1 gets an answer, but this does not happen in 0.3 s" in violation.message
 
 
 def test_an_earlier_violation_takes_precedence_over_a_timeout():

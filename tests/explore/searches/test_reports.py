@@ -152,7 +152,7 @@ def test_the_exit_status_of_the_command_gives_the_verdict(program):
         document["outcome"] == "violated"
         and document["counterexample"]["violation"]["property"] == "Election Safety"
     )
-    assert document["counterexample"]["steps"]
+    assert document["counterexample"]["diagram"]["steps"]
 
 
 @pytest.mark.usefixtures("slow")
@@ -181,13 +181,12 @@ def test_a_report_is_displayed_in_a_cell(report):
     for part in (
         "Violated: Election Safety",
         "labkit-replay",
-        "receives Vote(",
+        "votes for",
         "def test_election_safety_holds",
         "✗",
     ):
         assert part in html
-    table = html[html.rindex("<table>") : html.rindex("</table>")]
-    assert table.count("<tr") == len(report.counterexample.steps)
+    assert html.count('type="radio"') == len(report.counterexample.steps)
     assert (
         "Violated"
         not in explore(Forgetful, elect, runs=3, workers=1)._repr_mimebundle_()["text/html"]

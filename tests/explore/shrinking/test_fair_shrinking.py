@@ -20,7 +20,7 @@ from labkit.explore import (
     invariant,
 )
 from labkit.explore.counterexamples.counterexample import counterexample_of
-from labkit.explore.counterexamples.explanation import explain
+from labkit.explore.counterexamples.failing_run import FailingRun
 from labkit.explore.searches.retrying import retry
 from labkit.explore.shrinking.shrinker import shrink
 from labkit.protocols.raft import RaftElection
@@ -231,7 +231,7 @@ def test_most_faults_of_an_attack_are_omitted(case):
 
 
 def reported_steps(run):
-    return explain(recording_of(run.trace), run.trace, run.violation).total
+    return len(FailingRun(recording_of(run.trace), run.trace, run.violation).steps)
 
 
 @pytest.mark.parametrize("case", CASES)

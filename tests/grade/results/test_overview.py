@@ -23,6 +23,7 @@ from labkit.grade.judging.grader import grade
 from labkit.grade.results.anonymous import AnonymousRun, anonymous_run
 from labkit.grade.results.overview import MIN_HAND_INS
 from labkit.grade.sandboxing.sandbox import probe
+from labkit.tracing.diagram import Diagram
 from tests.grade import echo
 
 pytestmark = pytest.mark.usefixtures("echo_course")
@@ -112,7 +113,9 @@ def test_a_common_failure_plays_without_a_word_of_its_author(
 def censored(value: object, message: str, identities: tuple[str, ...] = ()) -> AnonymousRun:
     event = {"time": 0.0, "kind": "state", "node": "n1", "data": {"items": value}}
     picture = {"nodes": ["n1"], "events": {column: [cell] for column, cell in event.items()}}
-    presentation = Presentation(steps=(), length=1, original_length=1, summary="", picture=picture)
+    presentation = Presentation(
+        diagram=Diagram(steps=()), length=1, original_length=1, summary="", picture=picture
+    )
     example = Counterexample(violation=Violation(message), presentation=presentation)
     course = current_course()
     return anonymous_run(example, course, course.lab("echo"), identities)

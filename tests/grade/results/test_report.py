@@ -44,7 +44,7 @@ def test_the_pages_escape_everything_and_a_replay_plays(page: Page, tmp_path: Pa
     assert page.locator("main img, main script").count() == 0
 
     page.goto((tmp_path / mark.page).as_uri())
-    page.locator("iframe").first.scroll_into_view_if_needed()
+    page.get_by_role("button", name="Debugger").first.click()
     page.frame_locator("iframe").first.get_by_text("Why now?").first.wait_for(timeout=15_000)
     assert all(inside.title() != "owned" for inside in page.frames)
     assert page.locator("main img[onerror], main img[src=x]").count() == 0
