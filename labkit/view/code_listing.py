@@ -15,8 +15,8 @@ from labkit.engine.trace.descriptions import with_short_decimals
 from labkit.tracing import Line, RecordedStep, Source, Value, Visit
 from labkit.tracing.accesses import parse
 
-# Of a stretch of code that did not run, this many lines are kept at each end.
-CONTEXT_LINES = 2
+# Of a stretch of code that did not run, this many lines are kept.
+MAX_SKIPPED_LINES = 3
 MAX_VALUES = 3  # beside a line
 # A longer value is left to the debugger, unless its line raises an exception.
 MAX_VALUE_LENGTH = 24
@@ -45,8 +45,8 @@ class CodeLine(NamedTuple):
 def listing(step: RecordedStep, sources: Sequence[Source]) -> list[list[CodeLine]]:
     """Return the functions that run in a step: the learner's, or if there are none the given ones.
 
-    They come in the order of their calls, except that one that raises an exception is first,
-    even if it is given.
+    One that raises an exception is first, even if it is given. Otherwise the handlers are first,
+    and the others follow in the order of their calls.
     """
     own_lines = [line for line in step.lines if not sources[line.source].is_given]
     raising_line = step.lines[-1] if step.lines and step.error else None
@@ -58,9 +58,13 @@ def listing(step: RecordedStep, sources: Sequence[Source]) -> list[list[CodeLine
     for line in lines:
         if function := _innermost(functions[line.source], line.number):
             shown.setdefault(function, line.source)
+    # A handler that resumes comes after the helper in which it has waited, but says more.
+    order = sorted(shown, key=lambda function: not (raising_line or function.decorator_list))
     return [
-        _FunctionListing(step, source, sources[source], function).lines(raising_line)
-        for function, source in shown.items()
+        _FunctionListing(step, shown[function], sources[shown[function]], function).lines(
+            raising_line
+        )
+        for function in order
     ]
 
 
@@ -170,9 +174,9 @@ def _value_text(value: Value) -> str:
 
 
 def _abridged(lines: list[CodeLine]) -> Iterator[CodeLine]:
-    """Replace the middle of each long stretch that did not run by an ellipsis."""
+    """Replace the end of each long stretch that did not run by an ellipsis."""
     for state, group in groupby(lines, key=lambda line: line.state):
         stretch = list(group)
-        if state == "skipped" and len(stretch) > 2 * CONTEXT_LINES + 1:
-            stretch[CONTEXT_LINES:-CONTEXT_LINES] = [CodeLine(None, 2, "…", "skipped")]
+        if state == "skipped" and len(stretch) > MAX_SKIPPED_LINES:
+            stretch[MAX_SKIPPED_LINES - 1 :] = [CodeLine(None, 2, "…", "skipped")]
         yield from stretch

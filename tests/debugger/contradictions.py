@@ -61,6 +61,10 @@ class DiagramFacts:
         return is_same and step in equals and listed.repeats <= len(equals)
 
     def has_arrow(self, arrow):
+        if arrow.end is None:
+            sent = self._step(arrow.start).sent
+            ends = [item.received or math.inf for item in sent if item.receiver == arrow.receiver]
+            return max(ends) > max(self.numbers)
         event = self._event(arrow.end)
         is_drawn = {arrow.start, arrow.end} <= self.numbers and arrow.start < arrow.end
         if not is_drawn or event.node != arrow.receiver or arrow.is_lost != (event.kind == "drop"):
