@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import importlib
+import math
 import os
 import subprocess
 import sys
@@ -13,6 +14,7 @@ import psutil
 import pytest
 
 from labkit import Node
+from labkit.engine.trace.trace import Trace
 from labkit.explore import SystemModel, explore
 from labkit.explore.searches import pool, workers
 from labkit.protocols.raft import RaftElection
@@ -236,6 +238,12 @@ def test_a_worker_that_hangs_is_given_up_and_killed(seeds_given, monkeypatch, tm
         assert "did not answer" in note_of(search(workload=in_worker(hang)))
     # This search needs the place of the worker that hangs.
     assert sign_of_hanging.exists() and not note_of(search())
+
+
+def test_a_search_that_starts_no_workers_computes_no_digests(monkeypatch):
+    monkeypatch.setattr(workers, "SECONDS_BEFORE_POOL", math.inf)
+    monkeypatch.delattr(Trace, "digest")
+    assert search().runs == 30
 
 
 def test_a_search_needs_no_processes(seeds_given, monkeypatch):
