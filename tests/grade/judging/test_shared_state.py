@@ -2,6 +2,7 @@
 
 import pytest
 
+from labkit.authoring import shared_state
 from labkit.authoring.exercise import builder
 from labkit.authoring.parts import Part
 from labkit.authoring.shared_state import SharedState, shared_state_notes
@@ -78,6 +79,17 @@ def test_check_names_the_variable(definitions: str, statement: str, name: str) -
 def test_a_constant_gets_no_warning(definitions: str, statement: str) -> None:
     result = echo.checked(solution(definitions, statement), seed=0)
     assert (result.texts("note"), result.failed_parts) == ([], [])
+
+
+@pytest.mark.usefixtures("echo_course", "slow")
+def test_a_long_failing_run_is_watched_only_at_first_but_a_late_change_is_named(monkeypatch):
+    monkeypatch.setattr(shared_state, "MAX_WATCHED_STEPS", 1)
+    failure = "X.append(1); return Answer(n=-9)"
+    (note,) = echo.checked(solution("X = []", failure), seed=0).texts("note")
+    assert "outside its nodes: `X`. " in note
+
+    restored = "X.append(1); self.after(0, X.clear); return Answer(n=-9)"
+    assert not echo.checked(solution("X = []", restored), seed=0).texts("note")
 
 
 @pytest.mark.usefixtures("echo_course")
