@@ -271,6 +271,14 @@ def test_a_value_that_does_not_fit_is_not_drawn_as_none(monkeypatch):
     assert hoards and set(hoards) == {picture.TOO_LARGE}
 
 
+@pytest.mark.parametrize(
+    ("value", "is_large"),
+    [([0] * 100, False), (["x" * 100] * 100, True), ([*[0] * 100, "x" * 1_000], True)],
+)
+def test_a_list_is_too_large_wherever_its_large_items_are(value, is_large):
+    assert picture._is_large(value) == is_large
+
+
 @pytest.mark.usefixtures("slow")
 def test_values_that_cannot_fit_are_not_written_down_first(monkeypatch):
     write = picture._Writer.document
