@@ -49,5 +49,5 @@ def test_the_given_raft_shows_each_request_in_its_log_and_has_no_store_of_its_ow
     cluster.run(0.1)
 
     raft = cluster.nodes["n1"].raft
-    assert raft.log[-1].command["command"] == {"$": "Get", "key": "x"}
+    assert raft.log[-1].command.command == names["Get"](key="x")
     assert not {"store", "sessions"} & vars(raft).keys()
