@@ -1,4 +1,7 @@
-"""How long a learner waits for the verdict on an edit that still fails its stage."""
+"""How long a learner waits for a check, at worst, after an edit that fails and one that passes.
+
+`python -m bench.stages rpc` measures only that lab.
+"""
 
 import io
 import os
@@ -8,8 +11,8 @@ import sys
 import tempfile
 import time
 from contextlib import redirect_stdout
+from operator import attrgetter
 from pathlib import Path
-from statistics import median
 from typing import NamedTuple
 from unittest import mock
 
@@ -24,57 +27,59 @@ from labkit.course.notebook.track_page import TrackPage
 ROOT = Path(__file__).parents[1]
 
 
-class Wait(NamedTuple):
-    """The processor seconds until a check shows its failure, and from then until it ends."""
+class Round(NamedTuple):
+    """An edit at a stage, and the processor seconds until its check shows a report, and ends."""
 
-    verdict: float
-    earlier_stages: float
+    stage: int
+    until_report: float
+    until_end: float
 
 
 def measure(rounds: int) -> None:
-    """Print the waits in each staged lab. Its stages take the place of `rounds`."""
-    with tempfile.TemporaryDirectory() as progress_folder:
-        # As a solved notebook, the code is not kept in the course's folder.
-        environment = os.environ | {"LABKIT_PROGRESS": progress_folder, "LABKIT_SOLVED": "1"}
-        environment["LABKIT_WORKERS"] = "1"  # A worker's processor time would not be counted.
-        command = [sys.executable, "-m", "bench.stages"]
-        subprocess.run(command, cwd=ROOT, env=environment, check=True)
+    """Print the slowest rounds of each staged lab. Its stages take the place of `rounds`."""
+    subprocess.run([sys.executable, "-m", "bench.stages"], cwd=ROOT, check=True)
 
 
-def _print_table() -> None:
-    print("From a failing edit to its verdict, in processor seconds: the median and the maximum")
+def _print_table(names: list[str]) -> None:
+    print("Each lab's slowest rounds, in processor seconds until the report and the cell's end.")
+    print("A passing round includes the next stage, or the adversary after the last one.")
     print("The baseline is the time of all scripted runs of the reference.")
-    print(f"{'lab':18} {'verdict':>11} {'earlier stages':>15} {'baseline':>9} {'verdict/base':>13}")
-    all_waits = []
-    for lab in current_course().labs:
+    print(f"{'':18} {'failing':>20} {'passing':>20}")
+    headings = f"{'stage':>6} {'report':>6} {'end':>6}"
+    print(f"{'lab':18} {headings} {headings} {'baseline':>9}")
+    course = current_course()
+    for lab in [course.lab(name) for name in names] or course.labs:
         if load(lab.name).stages:
-            waits = _waits(lab)
-            all_waits += waits
-            baseline = _baseline(lab)
-            ratio = median(wait.verdict for wait in waits) / baseline
-            print(f"{lab.name:18} {_columns(waits)} {baseline:9.1f} {ratio:13.2f}", flush=True)
-    print(f"{'all stages':18} {_columns(all_waits)}")
+            failing, passing = _rounds(lab)
+            columns = f"{_slowest(failing)} {_slowest(passing)}"
+            print(f"{lab.name:18} {columns} {_baseline(lab):9.1f}", flush=True)
 
 
-def _columns(waits: list[Wait]) -> str:
-    verdicts, rests = zip(*waits, strict=True)
-    return f"{median(verdicts):5.1f} {max(verdicts):5.1f} {median(rests):9.1f} {max(rests):5.1f}"
+def _slowest(rounds: list[Round]) -> str:
+    slowest = max(rounds, key=attrgetter("until_end"))
+    return f"{slowest.stage:6} {slowest.until_report:6.1f} {slowest.until_end:6.1f}"
 
 
-def _waits(lab: Lab) -> list[Wait]:
-    """Arrive at each stage by the prescribed edits, and then time an edit that changes nothing."""
+def _rounds(lab: Lab) -> tuple[list[Round], list[Round]]:
+    """At each stage, time an edit that changes nothing, and then the prescribed edit."""
     suite = MutationSuite.of_lab(lab.name)
     code = suite.stub
-    shell = InteractiveShell.instance()
-
-    def run(*sources: str) -> None:
-        with redirect_stdout(io.StringIO()):
-            for source in sources:
-                shell.run_cell(source, store_history=True).raise_error()
-
-    shell.reset()
-    run(suite.given, "from labkit.course import check")
     call = f"result = check({lab.name!r})"
+    InteractiveShell.instance().reset()
+    _run(suite.given, "from labkit.course import check", code, call)
+
+    failing = []
+    passing = []
+    for stage in range(1, len(load(lab.name).stages) + 1):
+        _run(_edited(code))
+        failing.append(_timed_check(call, stage))
+        code = patched(code, (lab.solved.parent / "stages" / f"{stage}.diff").read_text("utf-8"))
+        _run(code)
+        passing.append(_timed_check(call, stage))
+    return failing, passing
+
+
+def _timed_check(call: str, stage: int) -> Round:
     show_stage = TrackPage.show_stage
     shown_times = []
 
@@ -82,16 +87,20 @@ def _waits(lab: Lab) -> list[Wait]:
         show_stage(page)
         shown_times.append(time.process_time())
 
-    waits = []
-    for number in range(1, len(load(lab.name).stages) + 1):
-        run(code, call)
-        run(_edited(code))
-        start_time = time.process_time()
-        with mock.patch.object(TrackPage, "show_stage", show_and_note):
-            run(call)
-        waits.append(Wait(shown_times[-1] - start_time, time.process_time() - shown_times[-1]))
-        code = patched(code, (lab.solved.parent / "stages" / f"{number}.diff").read_text("utf-8"))
-    return waits
+    start_time = time.process_time()
+    with mock.patch.object(TrackPage, "show_stage", show_and_note):
+        _run(call)
+    end_time = time.process_time()
+    report_time = shown_times[-1] if shown_times else end_time  # A finished lab shows no stage.
+    return Round(
+        stage=stage, until_report=report_time - start_time, until_end=end_time - start_time
+    )
+
+
+def _run(*sources: str) -> None:
+    with redirect_stdout(io.StringIO()):
+        for source in sources:
+            InteractiveShell.instance().run_cell(source, store_history=True).raise_error()
 
 
 def _edited(code: str) -> str:
@@ -109,4 +118,8 @@ def _baseline(lab: Lab) -> float:
 
 
 if __name__ == "__main__":
-    _print_table()
+    with tempfile.TemporaryDirectory() as progress_folder:
+        # As a solved notebook, the code is not kept in the course's folder.
+        os.environ |= {"LABKIT_PROGRESS": progress_folder, "LABKIT_SOLVED": "1"}
+        os.environ["LABKIT_WORKERS"] = "1"  # A worker's processor time would not be counted.
+        _print_table(sys.argv[1:])
