@@ -240,6 +240,7 @@ def test_a_worker_that_hangs_is_given_up_and_killed(seeds_given, monkeypatch, tm
     assert sign_of_hanging.exists() and not note_of(search())
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_search_that_starts_no_workers_computes_no_digests(monkeypatch):
     monkeypatch.setattr(workers, "SECONDS_BEFORE_POOL", math.inf)
     monkeypatch.delattr(Trace, "digest")
