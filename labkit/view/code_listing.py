@@ -163,7 +163,8 @@ class _FunctionListing:
 
 def _is_telling(value: Value, code: str) -> bool:
     """Return whether a value is short, and says more than its line does. A timer does not."""
-    is_literal = code.replace('"', "'").partition("  #")[0].endswith(f" {value.text}")
+    statement = code.partition("  #")[0].replace('"', "'")
+    is_literal = statement.endswith((f" = {value.text}", f"return {value.text}"))
     is_long = value.full_text or len(value.text) > MAX_VALUE_LENGTH
     return not (is_literal or is_long or value.text.startswith("<"))
 
