@@ -35,7 +35,7 @@ def evaluate(program, metric=notes, size=1):
 
 def test_meeting_the_target_earns_all_points():
     outcome = evaluate(Chatty)
-    assert outcome.score == 10 and outcome.parts[0].passed
+    assert outcome.score == 10 and outcome.parts[0].passed and outcome.parts[0].average is None
     assert (
         "4 notes on average over 3 runs; full marks up to 4 notes, and none from 16 notes"
         in outcome.parts[0].message
@@ -49,7 +49,9 @@ def test_twice_the_target_earns_partial_points_with_an_explanation():
     outcome = evaluate(Twice)
     assert outcome.score == 5 and not outcome.parts[0].passed
     assert "8 notes" in outcome.parts[0].message and "none from 16" in outcome.parts[0].message
-    assert "◐" in outcome._repr_mimebundle_()["text/html"]
+    html = outcome._repr_mimebundle_()["text/html"]
+    assert "◐" in html
+    assert "run 3: 8 notes, average: 8 notes; full marks up to 4." in html, "the picture's text"
 
 
 class Ping(Message):

@@ -14,6 +14,7 @@ from labkit.check import Amount
 from labkit.explore import Counterexample
 from labkit.explore.counterexamples.counterexample_view import counterexample_html, diagram_html
 from labkit.tracing import Line, Source
+from labkit.tracing.diagram import Average
 from labkit.view.code_listing import listing
 from labkit.view.pictures.amounts import average_picture
 from labkit.view.pictures.failure_figure import FailureFigure
@@ -52,10 +53,10 @@ def shapes_in(svg: ElementTree.Element, attribute: str, value: str) -> list[Elem
     ("kind", "phrases"),
     [
         ("history", ["the write returns", "the read returns 0", "n2 is cut off from n1 and n3"]),
-        ("absence", ["Time is up: c1 still waits for n1", "↻ 9×"]),
+        ("absence", ["Time is up: c1 still waits for n1", "9 times"]),
         ("restart", ["n1 restarts", "value: 7 → 0"]),
         ("cost", ["limit 2", "3 retries", "0.1 s 0.4 s"]),
-        ("exception", ["timer tick fires, and raises an exception"]),
+        ("exception", ["n1 runs tick() on a timer, and raises an exception"]),
         ("lasting state", ["n1 value 7", "n2 value 0", "at the end"]),
     ],
 )
@@ -105,7 +106,8 @@ def test_the_text_has_the_rows_of_the_figure_in_its_order(kind):
 @pytest.mark.parametrize("kind", [*KINDS, "average"])
 def test_no_text_is_smaller_than_12_pixels(kind):
     if kind == "average":
-        svg = ElementTree.fromstring(average_picture([0.0, 2.0, math.inf], 1.0, "s").svg)
+        average = Average(values=(0.0, 2.0, None), target=1.0, unit="s")
+        svg = ElementTree.fromstring(average_picture(average).svg)
     else:
         svg = svg_of(failure(kind))
     assert min(float(element.get("font-size", 12)) for element in svg.iter()) >= 12

@@ -107,8 +107,8 @@ _NEW_ATTACK_HTML = """
 </div>
 {{ picture|safe }}
 <div class="after">
-  {% if debugger %}
-    <details><summary>Step through your code</summary>{{ debugger|safe }}</details>
+  {% if story %}
+    <details><summary>The diagram of this run, and your code</summary>{{ story|safe }}</details>
   {% endif %}
   {{ hints|safe }}
   {{ footer|safe }}
@@ -506,13 +506,13 @@ def _card(
 def _new_attack_html(
     verdict: StepVerdict, remarks: Sequence[Remark], hints: str, footer: str
 ) -> str:
-    """Show how the check has broken a fix: a sentence and a picture, with the debugger folded."""
+    """Show how the check has broken a fix: a sentence and a picture, with the diagram folded."""
     assert verdict.rematch is not None
     picture = ""
-    debugger = ""
+    story = ""
     if counterexample := verdict.counterexample:
         picture = verdict.rematch.draw(counterexample.picture).fragment()
-        debugger = story_html(counterexample, after_edit=_AFTER_EDIT)
+        story = story_html(counterexample, after_edit=_AFTER_EDIT)
     elif (trace := verdict.failing_trace) is not None:
         picture = verdict.rematch.draw(trace.document()).fragment()
     html = markup(
@@ -520,7 +520,7 @@ def _new_attack_html(
         message=with_code(verdict.message),
         remarks=[remark.html() for remark in remarks],
         picture=picture,
-        debugger=debugger,
+        story=story,
         hints=hints,
         footer=footer,
     )

@@ -46,10 +46,10 @@ def presentation_of(
     faults = faults_of(failing_run)
     diagram = explain(failing_run, faults)
     shown_numbers = {step.number for step in diagram.steps}
-    summary = f"{_origin(run, original)}: {len(diagram.steps)} of "
-    summary += count_of(len(failing_run.steps), "step")
+    total = count_of(len(failing_run.steps), "step")
+    summary = f"{_origin(run, original)}: {len(diagram.steps)} of {total}"
     if hidden_count := sum(fault.step.number not in shown_numbers for fault in faults):
-        summary += f", without {hidden_count:,} of the faults"
+        summary += f"; {count_of(hidden_count, 'fault')} not shown"
 
     past = CausalPast(run.trace, violation)
     original_past = past

@@ -19,8 +19,7 @@ VALUE_SIZE = 13
 # The picture of an average, which stands where a run's diagram would.
 AVERAGE_WIDTH = 560
 AVERAGE_LEFT = 70
-RUN_PITCH = 20
-MAX_DRAWN_RUNS = 10
+RUN_PITCH = 18
 
 
 def draw_amount(amount: Amount, left: float, right: float) -> Drawing:
@@ -76,7 +75,7 @@ def average_picture(average: Average) -> Picture:
     """Draw the values of some runs and their mean, each as a bar that is red beyond the target."""
     target = average.target
     values = [math.inf if value is None else value for value in average.values]
-    rows = {f"run {number}": value for number, value in enumerate(values[:MAX_DRAWN_RUNS], 1)}
+    rows = {f"run {number}": value for number, value in enumerate(values, 1)}
     rows["average"] = fmean(values)
     longest = max(value for value in (target * 1.5, *rows.values()) if math.isfinite(value))
     labels = {
@@ -117,4 +116,4 @@ def _marker(words: str, x: float, bottom: float, colour: str) -> str:
 
 
 def _number(value: float) -> str:
-    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+    return f"{value:,.0f}" if value >= 1000 else f"{value:.4g}"

@@ -171,7 +171,7 @@ def test_a_fix_that_is_too_narrow_shows_the_new_attack_and_folds_the_debugger():
     win()
     card = judge(UNIT, "once", LAST_NUMBER)
     assert type(card) is steps.StepCard  # No live view follows, to play the old attack.
-    shown, folded = card.html.split("<details><summary>Step through your code", 1)
+    shown, folded = card.html.split("<details><summary>The diagram of this run", 1)
     assert "Your attack no longer works, but the check found this" in shown
     assert shown.count("<iframe") == folded.count("<iframe") == 1
 
