@@ -6,6 +6,8 @@ import pytest
 
 from labkit.grade.grades import Job
 from labkit.grade.judging import grader
+from labkit.grade.results.marks import Mark
+from labkit.grade.results.pages import feedback_page
 from labkit.grade.sandboxing.sandbox import NO_SANDBOX
 from tests.grade import echo
 from tests.harness.courses import notebook
@@ -115,6 +117,14 @@ def test_a_global_variable_cannot_save_a_cost_in_a_sandbox(sandbox):
     verdict = graded(solution, sandbox)
     assert points_of(verdict) == [1, 0, 2, 8]
     assert "`NODES`" in verdict.notes[0]
+
+
+def test_the_feedback_draws_a_missed_average(sandbox):
+    job = Job("echo", echo.notebook(program(writes_if="n == 20")), "secret")
+    for place in (sandbox, NO_SANDBOX):
+        result = grader.grade(job, place)
+        page = feedback_page(Mark("ann", "", "echo", result.verdict), result.evidence)
+        assert page.count('<img alt="run 1: 2') == 1
 
 
 def test_the_feedback_counts_the_runs_that_were_judged(sandbox):
