@@ -275,7 +275,7 @@ def stability_problems(case: Case, cluster: Cluster, event: Event) -> Iterator[s
     if row.repair and row.settings.get(case.setting, row).disturbs and row.event != "link":
         never = Violation("it never happens", seq=len(cluster.trace) - 1, time=cluster.now)
         run = FailingRun(recording_of(cluster.trace), cluster.trace, never)
-        if not any(fault.state for fault in faults_of(run)):
+        if not any(fault.lasts for fault in faults_of(run)):
             yield f"stability: a report does not know that the fault lasts. Correct {case.place}"
     if past.period.since is None:
         return
