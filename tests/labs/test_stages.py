@@ -118,7 +118,7 @@ def test_each_edit_leads_to_the_next_stage_and_its_failing_run(lab: str) -> None
             track = result.card.text.replace(f"◐ {heading}", heading)
             assert track.startswith("[✓] " * edits + f"[{heading}]"), result.card.text
             assert ("Your next task" in result.card.text) == (edits > 0)
-            assert ("Your code, as it is now" in result.card.html) == bool(result.counterexample)
+            assert ('class="lk-failure"' in result.card.html) == bool(result.counterexample)
             assert "earlier code" not in result.card.text
             assert session.run(f"check({lab!r})").score == result.score
         session.run(program_after(lab, len(exercise.stages)))
