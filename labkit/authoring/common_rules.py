@@ -88,6 +88,17 @@ def _has_type(value: Any, expected_type: type | tuple[type, ...]) -> bool:
     return isinstance(value, expected_type)
 
 
+def _cite_stalled_call(past: Past, call: Call, cause: Cause) -> list[Evidence]:
+    """Cite an unanswered call, the cause of that, and where the call's request is stuck.
+
+    A report has little room, so the generic facts about the request come last. They are left out
+    at the steps of which the cause speaks already.
+    """
+    waiting, *stall = cite_stall(past, call)
+    explained = {fact.seq for fact in cause.evidence}
+    return [waiting, *cause.evidence, *(fact for fact in stall if fact.seq not in explained)]
+
+
 def requests_answered(
     within: float,
     *,
@@ -121,8 +132,7 @@ def requests_answered(
 
     def no_reply_violation(past: Past, call: Call, text: str) -> Violation:
         cause = explain(past, call) or Cause("no-reply")
-        # The stall can take up all the room, so what the lab has found comes first.
-        evidence = [*cause.evidence, *cite_stall(past, call)]
+        evidence = _cite_stalled_call(past, call, cause)
         return cause.violation(text, [call.client, call.node], evidence)
 
     @rule.on_request(*kinds)

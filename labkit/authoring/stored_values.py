@@ -70,7 +70,9 @@ def cite_key_changes(past: Past, answer: Step, key: str, since: int) -> list[Evi
 
     put_values = {call.request["value"] for call in past.calls if call.kind == "Put"}
     losses = [loss for loss in _losses(changes, put_values) if loss.step.seq >= since]
-    return [_cite_change(change, key) for change in dict.fromkeys([changes[-1], *losses[-1:]])]
+    # What the answering step itself has written can be read off the reply.
+    last_changes = [change for change in changes[-1:] if change.step is not answer]
+    return [_cite_change(change, key) for change in dict.fromkeys([*last_changes, *losses[-1:]])]
 
 
 def _losses(changes: list[_Change], put_values: set[str]) -> Iterator[_Change]:
@@ -96,7 +98,7 @@ def _changes_in_memory(steps: list[Step], value_in: _Lookup) -> Iterator[_Change
                 old = value_in(step.before.get(attribute))
                 new = value_in(step.after.get(attribute))
                 if old != new:
-                    yield _Change(step=step, place=f"in its `{attribute}`", old=old, new=new)
+                    yield _Change(step=step, place=f"in `{attribute}`", old=old, new=new)
 
 
 def _changes_on_disk(steps: list[Step], value_in: _Lookup) -> Iterator[_Change]:
@@ -119,16 +121,15 @@ def _stored_value(data: Any, key: str, written_words: set[str]) -> str | None:
 
 def _cite_change(change: _Change, key: str) -> Evidence:
     step = change.step
-    place = f"{key} {change.place}"
     if change.new is None:
-        action = f"no longer has {place}, which was {short_repr(change.old)}"
+        action = f"loses {key} = {short_repr(change.old)}"
     elif change.old is None:
-        action = f"sets {place} to {short_repr(change.new)}"
+        action = f"sets {key} to {short_repr(change.new)}"
     else:
-        action = f"changes {place} from {short_repr(change.old)} to {short_repr(change.new)}"
+        action = f"changes {key} from {short_repr(change.old)} to {short_repr(change.new)}"
 
     if step.message is not None:
-        action = f"receives {step.message.kind} from {step.message.sender}, and {action}"
+        action = f"gets {step.message.kind}, and {action}"
     elif step.cause == "boot":
-        action = f"boots, and {action}"
-    return cite(step, f"{step.node} {action}", key=key)
+        action = f"restarts, and {action}"
+    return cite(step, f"{step.node} {action} {change.place}", key=key)

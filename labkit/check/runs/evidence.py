@@ -86,7 +86,7 @@ def describe_step(step: Step) -> str:
         message = describe_value(step.message.message)
         return f"{step.node} receives {message} from {step.message.sender}"
     if step.cause == "boot":
-        return f"{step.node} boots"
+        return f"{step.node} restarts" if step.before else f"{step.node} boots"
     if step.timer:
         return f"{step.node} runs {step.timer}() on a timer"
     return f"{step.node} {WAKES_UP}"
