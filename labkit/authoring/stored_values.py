@@ -60,11 +60,7 @@ def cite_key_changes(past: Past, answer: Step, key: str, since: int) -> list[Evi
         since: The sequence number of the first event that the answer conflicts with. What was
             discarded before it is not cited.
     """
-    requests = nested_values([call.request for call in past.calls])
-    words = {word for text in requests if isinstance(text, str) for word in text.split()}
-    value_in = partial(_stored_value, key=key, written_words=words)
-    steps = [step for step in past.steps(answer.node) if step.seq <= answer.seq]
-    changes = list(_changes_in_memory(steps, value_in)) or list(_changes_on_disk(steps, value_in))
+    changes = _changes_at(past, answer.node, key, until=answer.seq)
     if not changes:
         return []
 
@@ -73,6 +69,33 @@ def cite_key_changes(past: Past, answer: Step, key: str, since: int) -> list[Evi
     # What the answering step itself has written can be read off the reply.
     last_changes = [change for change in changes[-1:] if change.step is not answer]
     return [_cite_change(change, key) for change in dict.fromkeys([*last_changes, *losses[-1:]])]
+
+
+def cite_last_copy(past: Past, answer: Step, key: str, word: str) -> list[Evidence]:
+    """Cite the step in which the last node that had a word in a key lost it, before an answer.
+
+    There is no such step if some node still has the word.
+    """
+    losses = []
+    for node in past.nodes:
+        changes = _changes_at(past, node, key, until=answer.seq)
+        if changes and word in (changes[-1].new or "").split():
+            return []
+        losses += [change for change in changes if word in (change.old or "").split()][-1:]
+    if not losses:
+        return []
+    return [_cite_change(max(losses, key=lambda change: change.step.seq), key)]
+
+
+def _changes_at(past: Past, node: str, key: str, *, until: int) -> list[_Change]:
+    """Return the changes of a key in a node's memory, or else on its disk."""
+    steps = [step for step in past.steps(node) if step.seq <= until]
+    if not steps:
+        return []
+    requests = nested_values([call.request for call in past.calls])
+    words = {word for text in requests if isinstance(text, str) for word in text.split()}
+    value_in = partial(_stored_value, key=key, written_words=words)
+    return list(_changes_in_memory(steps, value_in)) or list(_changes_on_disk(steps, value_in))
 
 
 def _losses(changes: list[_Change], put_values: set[str]) -> Iterator[_Change]:

@@ -275,10 +275,14 @@ def text(
     )
 
 
+# A unit stays with its number, a closing quote with its text, and "=" with its name.
+_LINE_BREAK = re.compile(r"\s+(?!s\b|'(?:[\s,:)]|$)|=\s)")
+
+
 def wrap(words: str, width: float, size: int = FONT_SIZE, *, bold: bool = False) -> list[str]:
     """Break a text into lines."""
     rows: list[str] = []
-    for word in words.split():
+    for word in _LINE_BREAK.split(words.strip()):
         if rows and text_width(f"{rows[-1]} {word}", size, bold=bold) <= width:
             rows[-1] += f" {word}"
         else:
