@@ -2,13 +2,24 @@
 
 from __future__ import annotations
 
-from itertools import pairwise
+from typing import NamedTuple
 
-from labkit.authoring import Call, Cause, Evidence, Past, Step, cite, describe_call
+from labkit.authoring import Call, Cause, Evidence, Past, Step, cite, describe_value
 from labkit.check import first_violation
 from labkit.protocols.sharded_store.invariants import one_owner, owned
 
-from ..shards.rules import PROBE, SHARDS, is_server, orders, owner, shard_of, shards_of
+from ..shards.rules import (
+    PROBE,
+    SHARDS,
+    cite_last_move,
+    describe_request,
+    is_server,
+    last_move,
+    owner,
+    shard_of,
+    shards_of,
+)
+from .logs import Entry, applied_entries, cite_copy, entries_for, first_of_each_kind, group_of
 
 # The anomalies that a faulty move of a shard can cause.
 ANOMALIES_OF_MOVES = ("applied-twice", "lost", "fractured")
@@ -18,18 +29,6 @@ RIVAL_HINTS = {
     "abandoned": "and its client has stopped waiting. Which server finishes that transaction?",
     "contended": "and has no reply either. Does each hold a lock that the other one needs?",
 }
-
-
-def group_of(server: str) -> str:
-    """Return the group of a server: "a" for "a1"."""
-    return server[:-1]
-
-
-def _last_move(past: Past, shard: int) -> Call | None:
-    """Return the administrator's request that last gave a shard a new owner."""
-    history = [(call, call.reply["owners"][shard]) for call in orders(past) if call.reply]
-    moves = [call for (_, old), (call, new) in pairwise(history) if old != new]
-    return moves[-1] if moves else None
 
 
 def _cite_last_changes(past: Past, shard: int) -> list[Evidence]:
@@ -49,7 +48,8 @@ def _cite_last_changes(past: Past, shard: int) -> list[Evidence]:
     facts = []
     for step in sorted(changes.values(), key=lambda step: step.seq, reverse=True):
         verb = "begins to serve" if shard in step.after["owns"] else "stops serving"
-        facts.append(cite(step, f"{step.node} {verb} shard {shard}", attribute="owns", key=shard))
+        text = f"Group {group_of(step.node)} {verb} shard {shard}"
+        facts.append(cite(step, text, attribute="owns", key=shard))
     return facts
 
 
@@ -69,21 +69,150 @@ def _with_doubt_about_log(past: Past, cause: Cause) -> Cause:
     return cause
 
 
-def anomaly(past: Past, kind: str, write: Call, key: str) -> Cause:
-    """Explain an anomaly of the transaction `write` at this key."""
+def anomaly(past: Past, kind: str, write: Call, read: Call, key: str) -> Cause:
+    """Explain what the transaction `read` has seen of the transaction `write` at this key."""
+    story = _story(past, kind, write, read, key)
     if kind not in ANOMALIES_OF_MOVES:
-        return Cause(kind)
+        return story
 
+    shard = shard_of(key)
+    with_owners = [*story.evidence, *_cite_last_changes(past, shard)]
     if violation := first_violation(past.trace, [one_owner], before=past.seq):
         hint = f"According to the `owns` attribute, {violation.message} at {violation.time:.3f} s"
-        return Cause("two-owners", hint, violation.evidence)
-    shard = shard_of(key)
-    move = _last_move(past, shard)
+        return Cause("two-owners", hint, with_owners)
+    move = last_move(past, shard)
     if move is None or move.time <= write.time - MOVE_DURATION:
-        return _with_doubt_about_log(past, Cause(kind))
+        return _with_doubt_about_log(past, story)
     hint = f"Shard {shard}, which holds {key}, changed owners at {move.time:.3f} s"
-    in_move = Cause(f"{kind}-in-move", hint, _cite_last_changes(past, shard))
-    return _with_doubt_about_log(past, in_move)
+    return _with_doubt_about_log(past, Cause(f"{kind}-in-move", hint, with_owners))
+
+
+def _story(past: Past, kind: str, write: Call, read: Call, key: str) -> Cause:
+    """Cite the commands that have led to an anomaly. The diagnosis is its kind."""
+    entries = applied_entries(past)
+    writes = first_of_each_kind(entries_for(entries, write, key))
+    if not writes:
+        return Cause(kind)
+    if kind == "applied-twice":
+        story = _repeated_command(entries, write, key)
+    elif kind == "aborted-write":
+        story = _write_before_abort(entries, write, key)
+    else:
+        reads = [] if read is write else first_of_each_kind(entries_for(entries, read, key))[:1]
+        commands = [*((entry, write) for entry in writes), *((entry, read) for entry in reads)]
+        story = (
+            _wrong_shard(commands, key)
+            or _old_copy(entries, commands, key)
+            or _overlapping_write(past, entries, write, key)
+            or _other_group(commands, key)
+        )
+    return Cause(kind, story.hint, story.evidence)
+
+
+class Story(NamedTuple):
+    """What the logs show about an anomaly."""
+
+    evidence: list[Evidence]
+    hint: str = ""
+
+
+# The commands of a write, and the first one of the read that missed it, with their transactions.
+Commands = list[tuple[Entry, Call]]
+
+
+def _repeated_command(entries: list[Entry], write: Call, key: str) -> Story:
+    own_entries = [entry for entry in entries_for(entries, write, key) if not entry.is_refused]
+    copies = [entry for entry in own_entries if entry.kind == own_entries[0].kind]
+    if len(copies) == 1:
+        return Story([entry.cite(write) for entry in first_of_each_kind(own_entries)])
+    hint = "That command is in the log twice. How does `apply` recognize the second copy?"
+    return Story([copies[0].cite(write), copies[-1].cite(write, " again")], hint)
+
+
+def _write_before_abort(entries: list[Entry], write: Call, key: str) -> Story:
+    """Cite the results at the key's shard, and at the last shard that the transaction reached."""
+    at_key = first_of_each_kind(entries_for(entries, write, key))
+    own_entries = [entry for entry in entries if entry.belongs_to(write) and not entry.is_refused]
+    votes = [entry for entry in own_entries if entry.kind == at_key[0].kind]
+    facts = []
+    for entry in (*at_key, votes[-1]):
+        outcome = f", and returns {describe_value(entry.result)}" if entry.is_answered else ""
+        facts.append(entry.cite(write, outcome))
+    hint = f"{key} has changed although the transaction aborted. When may a shard write?"
+    return Story(facts, hint)
+
+
+def _wrong_shard(commands: Commands, key: str) -> Story | None:
+    """Detect a transaction whose commands name only shards in which the key is not."""
+    shard = shard_of(key)
+    if all(entry.shard in (None, shard) for entry, _ in commands):
+        return None
+    facts = [
+        entry.cite(call, "" if entry.shard in (None, shard) else f", but {key} is in shard {shard}")
+        for entry, call in commands
+    ]
+    return Story(facts, f"No command of that transaction names shard {shard}, which holds {key}")
+
+
+def _old_copy(entries: list[Entry], commands: Commands, key: str) -> Story | None:
+    """Detect that a group has applied a copy of the key without the write, after that write."""
+    first_entry, write = commands[0]
+    word = f"{write.client}{write.request['serial']}"
+    copies = [
+        entry
+        for entry in entries
+        if entry.step.seq > first_entry.step.seq and not entry.is_refused
+        if (value := entry.copy_of(key)) is not None and word not in value.split()
+    ]
+    if not copies:
+        return None
+    return Story([cite_copy(copies[0], key, word), *(entry.cite(call) for entry, call in commands)])
+
+
+def _other_group(commands: Commands, key: str) -> Story:
+    """Cite the commands, and point out if the read has gone to another group than the write."""
+    facts = [entry.cite(call) for entry, call in commands]
+    first_entry, write = commands[0]
+    last_entry, read = commands[-1]
+    writing_group = group_of(first_entry.step.node)
+    if read is not write and group_of(last_entry.step.node) != writing_group:
+        facts[-1] = last_entry.cite(read, f". The write to {key} went to group {writing_group}")
+    return Story(facts)
+
+
+def _overlapping_write(past: Past, entries: list[Entry], write: Call, key: str) -> Story | None:
+    """Detect that a shard has accepted two transactions on a key before it had ended either."""
+    own_entries = first_of_each_kind(entries_for(entries, write, key))
+    for rival in _last_attempts(past):
+        if rival.client == write.client or key not in _keys(rival):
+            continue
+        rival_entries = first_of_each_kind(entries_for(entries, rival, key))
+        if not rival_entries or not _overlap(own_entries, rival_entries):
+            continue
+        commands = [(entry, write) for entry in own_entries]
+        commands += [(entry, rival) for entry in rival_entries]
+        commands.sort(key=lambda command: entries.index(command[0]))
+        facts = [entry.cite(call) for entry, call in commands]
+        (_, earlier), (entry, later) = commands[:2]
+        if later is not earlier:
+            facts[1] = entry.cite(later, f", while {earlier.client}'s is undecided there")
+        hint = (
+            f"Shard {shard_of(key)} accepted {describe_request(write)} and "
+            f"{describe_request(rival)} at the same time, and both name {key}"
+        )
+        return Story(facts, hint)
+    return None
+
+
+def _overlap(first: list[Entry], second: list[Entry]) -> bool:
+    """Return whether each of two transactions begins at a shard before the other one ends there."""
+    return first[0].step.seq < second[-1].step.seq and second[0].step.seq < first[-1].step.seq
+
+
+def _last_attempts(past: Past) -> list[Call]:
+    """Return the last attempt at each transaction."""
+    calls = [call for call in past.calls if call.kind == "Transact"]
+    return list({(call.client, call.request["serial"]): call for call in calls}.values())
 
 
 def no_reply(past: Past, call: Call) -> Cause:
@@ -104,7 +233,8 @@ def no_reply(past: Past, call: Call) -> Cause:
             f"Shard {shard} belongs to group {owner(past, shard)}, whose `owns` attribute does not "
             "list it"
         )
-        missing = Cause("shard-missing", hint, _cite_last_changes(past, shard))
+        evidence = [*cite_last_move(past, shard), *_cite_last_changes(past, shard)]
+        missing = Cause("shard-missing", hint, evidence)
         return _with_doubt_about_log(past, missing)
 
     groups = {group_of(node) for node in past.nodes if is_server(node)}
@@ -122,11 +252,14 @@ def _keys(call: Call) -> set[str]:
 def _blame_rivals(past: Past, call: Call) -> Cause | None:
     """Blame unanswered transactions on several shards that share a key with this one."""
     last_call_by_client = {other.client: other for other in past.calls if other.kind == "Transact"}
+    unanswered = [
+        other
+        for other in last_call_by_client.values()
+        if other.reply is None and len(shards_of(other)) > 1
+    ]
     rivals = {}  # by whether its client has given up
-    for client, other in last_call_by_client.items():
-        if client == call.client or other.reply:
-            continue
-        if len(shards_of(other)) > 1 and _keys(call) & _keys(other):
+    for other in unanswered:
+        if other.client != call.client and _keys(call) & _keys(other):
             rivals["abandoned" if other.ended else "contended"] = other
     if not rivals:
         return None
@@ -135,5 +268,59 @@ def _blame_rivals(past: Past, call: Call) -> Cause | None:
         f"{rivals[kind].client}'s transaction shares a key with it, {RIVAL_HINTS[kind]}"
         for kind in kinds
     ]
-    facts = [cite(rivals[kind], describe_call(rivals[kind])) for kind in kinds]
+    facts = _cite_waits(applied_entries(past), call, unanswered)
     return Cause("-".join(kinds), " ".join(hints), facts)
+
+
+def _cite_waits(entries: list[Entry], call: Call, unanswered: list[Call]) -> list[Evidence]:
+    """Follow a chain of transactions, each of which a shard refuses after it accepted the next.
+
+    The chain ends at a transaction that nobody pursues, or it closes into a deadlock. Only its last
+    links are cited, because the transactions before them merely queue behind those.
+    """
+    chain = [call]
+    links: list[list[Evidence]] = []
+    while link := _wait_of(entries, chain[-1], unanswered):
+        holder, facts = link
+        links.append(facts)
+        clients = [other.client for other in chain]
+        if holder.client in clients:
+            cycle = links[clients.index(holder.client) :]
+            return [fact for facts in cycle for fact in facts]
+        chain.append(holder)
+    if not links:
+        return []
+    last = chain[-1]
+    ending = (
+        [cite(last, f"{last.client} gives up, and has not retried since")] if last.ended else []
+    )
+    return [*links[-1], *ending, *links[0]]
+
+
+def _wait_of(
+    entries: list[Entry], call: Call, unanswered: list[Call]
+) -> tuple[Call, list[Evidence]] | None:
+    """Return a transaction that this one may be waiting for at a shard, and the evidence."""
+    own_entries = [entry for entry in entries if entry.is_answered and entry.belongs_to(call)]
+    refusals = [entry for entry in own_entries if entry.is_refused]
+    if not refusals:
+        return None
+    shard = refusals[-1].shard
+    at_shard = [entry for entry in own_entries if entry.shard == shard]
+    if not at_shard[-1].is_refused:
+        return None
+
+    for holder in unanswered:
+        keys = sorted(key for key in _keys(call) & _keys(holder) if shard_of(key) == shard)
+        if holder.client == call.client or not keys:
+            continue
+        # A second kind of command would be the decision, which ends the transaction at this shard.
+        accepted = first_of_each_kind(entries_for(entries, holder, keys[0]))
+        if len(accepted) == 1 and accepted[0].shard == shard:
+            key = keys[0]
+            grant = (
+                f"Shard {shard} accepts {describe_request(holder)} on {key}. No decision follows"
+            )
+            refusal = f"Shard {shard} refuses {describe_request(call)}, which needs {key} too"
+            return holder, [cite(accepted[0].step, grant), cite(at_shard[-1].step, refusal)]
+    return None

@@ -5,10 +5,30 @@ These functions only explain violations. They cost no points.
 
 from __future__ import annotations
 
-from labkit.authoring import Call, Cause, Envelope, Evidence, Fields, Past, cite, nested_values
-from labkit.authoring.key_value import Anomaly, describe
+from labkit.authoring import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Fields,
+    Past,
+    cite,
+    cite_stall,
+    id_list,
+    nested_values,
+)
+from labkit.authoring.key_value import Anomaly, describe, short_repr
 
-from .rules import CONTROLLER, SHARDS, cite_last_exchange, is_server, owner, shards_of
+from .rules import (
+    CONTROLLER,
+    SHARDS,
+    cite_last_move,
+    cite_last_transfer,
+    is_server,
+    last_move,
+    owner,
+    shards_of,
+)
 
 RECENT_SECONDS = 0.7  # seconds before a missed deadline in which to look for its cause
 
@@ -43,14 +63,12 @@ class Transfers:
         }
 
     def cite_departure(self, message: Envelope) -> Evidence:
-        text = f"{message.sender} sends {message.receiver} shard {self.shard}"
+        text = f"{message.sender} sends shard {self.shard} to {message.receiver}"
         return cite(message, text)
 
-    def cite_arrival(self, message: Envelope) -> Evidence:
-        text = (
-            f"{message.receiver} receives shard {self.shard} as {message.sender} sent it at "
-            f"{message.time:.3f} s"
-        )
+    def cite_arrival(self, message: Envelope, age: str = "a") -> Evidence:
+        copy = f"{age} copy of shard {self.shard}"
+        text = f"{message.receiver} gets {copy}, which was sent at {message.time:.3f} s"
         return cite(self._arrival_steps[message], text, attribute="stores", key=self.shard)
 
     def departures(self, server: str, start: float, end: float) -> list[Envelope]:
@@ -71,7 +89,8 @@ class Transfers:
 
 
 def _cite_reply(call: Call, reply: Envelope) -> Evidence:
-    return cite(reply, f"{reply.sender} answers {describe(call)}")
+    fate = ", but that reply is lost" if reply.dropped else ""
+    return cite(reply, f"{reply.sender} answers {describe(call)}{fate}")
 
 
 def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
@@ -86,7 +105,10 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
 
     if anomaly.kind == "applied-twice":
         retry = write_replies[-1]
-        evidence = [_cite_reply(anomaly.write, retry), _cite_reply(anomaly.write, write)]
+        evidence = [
+            cite(retry, f"{retry.sender} answers the retry with {short_repr(retry['answer'])}"),
+            _cite_reply(anomaly.write, write),
+        ]
         if write.sender == retry.sender:
             return Cause(anomaly.kind, evidence=evidence)
         hint = (
@@ -94,7 +116,7 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
             "with the data?"
         )
         for copy in transfers.arrivals(retry.sender, 0.0, retry.time)[-1:]:
-            evidence += [transfers.cite_departure(copy), transfers.cite_arrival(copy)]
+            evidence.append(transfers.cite_departure(copy))
         return Cause("retry-at-new-owner", hint, evidence)
 
     read_replies = _server_replies(past, anomaly.call)
@@ -104,14 +126,19 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
     last_arrival = transfers.arrivals(read.sender, write.time, read.time)[-1:]
     cause = (
         _why_not_durable(past, anomaly.write.request["value"], write, read)
-        or _served_after_transfer(transfers, write)
-        or _served_after_transfer(transfers, read)
+        or _served_after_transfer(past, transfers, write)
+        or _served_after_transfer(past, transfers, read)
         or _wrong_copy(transfers, write, read)
         or _no_transfer(past, transfers.shard, write, read)
         or Cause(anomaly.kind, evidence=[transfers.cite_arrival(copy) for copy in last_arrival])
     )
-    replies = [_cite_reply(anomaly.call, read), _cite_reply(anomaly.write, write)]
-    return cause._replace(evidence=[*cause.evidence, *replies])
+    answer = _cite_reply(anomaly.call, read)
+    if cause.diagnosis in ("no-transfer", "served-before-transfer"):
+        answer = cite(read, f"{read.sender} answers without having received that write")
+    evidence = [*cause.evidence, _cite_reply(anomaly.write, write), answer]
+    if write.sender != read.sender:
+        evidence += cite_last_move(past, transfers.shard)
+    return cause._replace(evidence=evidence)
 
 
 def _why_not_durable(past: Past, value: str, write: Envelope, read: Envelope) -> Cause | None:
@@ -123,16 +150,25 @@ def _why_not_durable(past: Past, value: str, write: Envelope, read: Envelope) ->
     restarts = [boot for boot in past.boots(server, since=write.time) if boot.time < read.time]
     if value and restarts and not was_saved:
         hint = f"{server} replied and then restarted. Was the write on its disk before the reply?"
-        return Cause("not-durable", hint, [cite(restarts[0], f"{server} restarts")])
+        text = f"{server} restarts, and its disk lacks {short_repr(value)}"
+        restart = cite(restarts[0], text, attribute="stores")
+        return Cause("not-durable", hint, [restart])
     return None
 
 
-def _served_after_transfer(transfers: Transfers, reply: Envelope) -> Cause | None:
+def _served_after_transfer(past: Past, transfers: Transfers, reply: Envelope) -> Cause | None:
     """Detect that a reply came from a server that had sent the shard away, and not got it back."""
     server = reply.sender
     departures = transfers.departures(server, 0.0, reply.time)
     if not departures or transfers.arrivals(server, departures[-1].time, reply.time):
         return None
+    move = last_move(past, transfers.shard)
+    if (
+        owner(past, transfers.shard) == server
+        and move
+        and departures[-1].time < move.time < reply.time
+    ):
+        return None  # The shard has been given back, and its copy may just have lacked the key.
     hint = (
         f"{server} handed off shard {transfers.shard} at {departures[-1].time:.3f} s, "
         f"but served a request for it at {reply.time:.3f} s. "
@@ -154,7 +190,8 @@ def _wrong_copy(transfers: Transfers, write: Envelope, read: Envelope) -> Cause 
                 "that is older than this write. "
                 "How does it recognize a copy that is late, or a duplicate?"
             )
-            return Cause("old-copy", hint, [transfers.cite_arrival(copy)])
+            departure = transfers.cite_departure(copy.original or copy)
+            return Cause("old-copy", hint, [transfers.cite_arrival(copy, "an old"), departure])
     if server != write.sender and transfers.sent and not arrivals:
         hint = (
             f"{write.sender} executed the write, and {server} replied without having "
@@ -193,10 +230,11 @@ def why_unanswered(past: Past, call: Call) -> Cause:
     if server not in asked_nodes:
         hint = f"{server} owns shard {shard}, but {call.node} has not sent it anything lately"
         return Cause("owner-not-asked", hint)
-    if _holders(past, shard) != [server] and (cause := unfinished_move(past)):
-        return cause
+    last_attempt = cite_stall(past, call.node, kind="Request", to=server)[:1]
+    if _holders(past, shard) != [server] and (cause := unfinished_move(past, shard)):
+        return cause._replace(evidence=[*cause.evidence, *last_attempt])
     hint = f"{server} owns shard {shard}, and {call.node} is sending to it"
-    return Cause("owner-silent", hint, _cite_holding(past, server, shard))
+    return Cause("owner-silent", hint, [*_cite_holding(past, server, shard), *last_attempt])
 
 
 def _shown_stores(past: Past) -> dict[str, dict[str, object]]:
@@ -218,32 +256,60 @@ def _cite_holding(past: Past, server: str | None, shard: int) -> list[Evidence]:
     """Cite the last step in which a shard entered or left `stores` at a server, or at any."""
     for step in reversed(past.steps(server)):
         has_shard = _has_shard(step.after, shard)
-        if "stores" in step.changed and has_shard != _has_shard(step.before, shard):
-            text = f"Shard {shard} {'enters' if has_shard else 'leaves'} {step.node}'s stores"
-            if step.message is not None:
-                text += f", on {step.message.kind} from {step.message.sender}"
+        if has_shard != _has_shard(step.before, shard):
+            action = f"{'puts' if has_shard else 'removes'} shard {shard}"
+            action += " into its `stores`" if has_shard else " from its `stores`"
+            text = f"{step.node} {action}"
+            if step.cause == "boot":
+                text = f"{step.node} restarts {'with' if has_shard else 'without'} shard {shard}"
+            elif step.message is not None:
+                text = f"{step.node} gets {step.message.kind}, and {action}"
             return [cite(step, text, attribute="stores", key=shard)]
     return []
 
 
-def unfinished_move(past: Past) -> Cause | None:
+def _cite_disappearance(past: Past, shard: int) -> list[Evidence]:
+    """Cite how the last copy of a shard left a server's `stores`, and where it was sent."""
+    removal = _cite_holding(past, None, shard)
+    if not removal:
+        return _cite_interrupted_write(past, shard)
+    transfer = cite_last_transfer(past, removal[0].node, shard)
+    return [*removal, *cite_last_move(past, shard), *transfer[:2]]
+
+
+def _cite_interrupted_write(past: Past, shard: int) -> list[Evidence]:
+    """Cite a crash between two writes at the owner of a shard that no server has ever shown."""
+    server = owner(past, shard)
+    steps = [step for step in past.steps(server) if step.interrupted and step.written]
+    if not steps:
+        return []
+    names = id_list([repr(name) for name in steps[-1].written], most=4)
+    facts = [cite(steps[-1], f"{server} writes only {names} to its disk before it crashes")]
+    for boot in past.boots(server, since=steps[-1].time)[:1]:
+        facts.append(cite(boot, f"{server} restarts, and never gets shard {shard}"))
+    return facts
+
+
+def unfinished_move(past: Past, wanted: int | None) -> Cause | None:
     """Detect a shard that is nowhere, or else one that has not reached its owner.
 
-    Either may hold up all later moves.
+    Either may hold up all later moves. If the `wanted` shard is one of them, it is preferred.
     """
     names = [name for stores in _shown_stores(past).values() for name in stores]
     if not any(str(name).isdigit() for name in names):
         return None  # the program does not show its shards by their numbers
 
     holders = {shard: _holders(past, shard) for shard in SHARDS}
-    for shard in sorted(SHARDS, key=lambda shard: len(holders[shard])):
+    for shard in sorted(SHARDS, key=lambda shard: (bool(holders[shard]), shard != wanted)):
+        ending = "" if wanted in (shard, None) else f". That may hold up shard {wanted} too"
         if not holders[shard]:
-            hint = f"No server has shard {shard} in its stores"
-            return Cause("shard-missing", hint, _cite_holding(past, None, shard))
+            hint = f"No server has shard {shard} in its stores{ending}"
+            return Cause("shard-missing", hint, _cite_disappearance(past, shard))
         server = owner(past, shard)
         if server not in holders[shard]:
             holder = holders[shard][0]
-            hint = f"Shard {shard} belongs to {server}, but is still in {holder}'s stores"
-            evidence = _cite_holding(past, holder, shard) + cite_last_exchange(past, holder)
+            hint = f"Shard {shard} belongs to {server}, but is still in {holder}'s stores{ending}"
+            evidence = cite_last_move(past, shard) + cite_last_transfer(past, holder, shard)
+            evidence += _cite_holding(past, holder, shard)
             return Cause("transfer-stuck", hint, evidence)
     return None

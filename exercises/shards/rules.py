@@ -9,6 +9,7 @@ from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 from hashlib import sha256
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 from labkit.authoring import (
@@ -25,7 +26,7 @@ from labkit.authoring import (
     cite,
     cite_stall,
     cite_traffic,
-    describe_call,
+    describe_value,
     hash_key,
     id_list,
     nested_values,
@@ -88,10 +89,27 @@ def owner(past: Past, shard: int) -> Any:
     return latest_config["owners"][shard]
 
 
-def cite_last_order(past: Past) -> list[Evidence]:
-    """Cite the last order that the controller has answered, if there is one."""
-    answered_orders = [call for call in orders(past) if call.reply]
-    return [cite(call, describe_call(call)) for call in answered_orders[-1:]]
+def last_move(past: Past, shard: int) -> Call | None:
+    """Return the administrator's request that last gave a shard a new owner."""
+    history = [(call, call.reply["owners"][shard]) for call in orders(past) if call.reply]
+    moves = [call for (_, old), (call, new) in pairwise(history) if old != new]
+    return moves[-1] if moves else None
+
+
+def cite_last_move(past: Past, shard: int) -> list[Evidence]:
+    """Cite the step in which the controller last gave a shard a new owner, if it has."""
+    move = last_move(past, shard)
+    if move is None or move.answer is None or move.answer.step is None:
+        return []
+    text = f"The controller gives shard {shard} to {owner(past, shard)}"
+    return [cite(move.answer.step, text)]
+
+
+def describe_request(call: Call) -> str:
+    """Name a user's request, as in "ann's Get(pears)" or "ann's transaction 2"."""
+    if call.kind == "Transact":
+        return f"{call.client}'s transaction {call.request['serial']}"
+    return f"{call.client}'s {call.kind}({call.request['key']})"
 
 
 # --- the controller
@@ -148,10 +166,7 @@ def _redefined(past: Past, message: Envelope) -> Violation | None:
     if first_owners == owners:
         return None
 
-    text = (
-        f"the controller tells {message.receiver} that configuration {number} is {owners}, "
-        f"but it was previously {first_owners}"
-    )
+    text = f"the controller announces configuration {number} twice, with different owners"
     restart = past.cite_restart(CONTROLLER, after=first_message.step)
     evidence = [_cite_config(message), _cite_config(first_message), *restart]
     hint = DURABILITY_HINT if restart else ""
@@ -159,11 +174,30 @@ def _redefined(past: Past, message: Envelope) -> Violation | None:
 
 
 def _cite_config(message: Envelope) -> Evidence:
-    text = (
-        f"The controller tells {message.receiver} that configuration {message['number']} is "
-        f"{message['owners']}"
-    )
-    return cite(message, text)
+    """Cite a Config, with the shards of each owner."""
+    if not is_config(message.fields):
+        return cite(message, f"The controller sends {describe_value(message.message)}")
+    shares = _describe_shares(dict(enumerate(message["owners"])), "{owner} has {shards}")
+    return cite(message, f"In configuration {message['number']}, {shares}")
+
+
+def _describe_shares(owners: dict[int, Any], pattern: str) -> str:
+    """Describe the owners of some shards, with one clause of this pattern for each owner."""
+    shards: dict[str, list[str]] = {}
+    for shard, name in owners.items():
+        shards.setdefault(str(name or "nobody"), []).append(str(shard))
+    clauses = [
+        pattern.format(owner=name, shards=", ".join(shards[name])) for name in sorted(shards)
+    ]
+    return "; ".join(clauses)
+
+
+def _cite_moves(reply: Envelope, old_config: Fields) -> Evidence:
+    """Cite the shards that change their owners in a Config."""
+    new_owners = reply["owners"]
+    moves = {shard: new_owners[shard] for shard in SHARDS}
+    moves = {shard: name for shard, name in moves.items() if name != old_config["owners"][shard]}
+    return cite(reply, f"This moves the shards {_describe_shares(moves, '{shards} to {owner}')}")
 
 
 @configurations.on_reply(*ORDERS, "GetConfig")
@@ -187,7 +221,10 @@ def _wrong_reply(past: Past, call: Call) -> Violation | None:
 
     fields = ", ".join(f"{name}={value!r}" for name, value in call.request.items() if name != "$")
     text = f"the reply to {call.kind}({fields}) {flaw.text}"
-    evidence = [cite(call, describe_call(call))]
+    assert call.answer is not None
+    evidence = [_cite_config(call.answer)]
+    if flaw.diagnosis == "too-many-moves":
+        evidence.append(_cite_moves(call.answer, history[-1]))
     # The configuration that was asked for, or else the one that the order had to start from.
     number = call.request["number"] if call.kind == "GetConfig" else None
     if earlier_message := past.memory.announced.get(hash_key(number or len(history) - 1)):
@@ -195,6 +232,7 @@ def _wrong_reply(past: Past, call: Call) -> Violation | None:
             _cite_config(earlier_message),
             *past.cite_restart(CONTROLLER, after=earlier_message.step),
         ]
+    evidence.append(cite(call, f"{call.client} gets this wrong reply to {call.kind}({fields})"))
     return Violation(text, [CONTROLLER], flaw.hint, flaw.diagnosis, evidence=evidence)
 
 
@@ -396,6 +434,15 @@ def _has_needed_nodes(past: Past, call: Call) -> bool:
     return can_find_owners and all(is_available(past, owner(past, shard)) for shard in shards)
 
 
+def _report_stall(past: Past, call: Call, text: str, cause: Cause) -> Violation:
+    """Report an unanswered request. Unless the cause has evidence, follow the request itself."""
+    shards = shards_of(call)
+    needs = f"shard{'s' if len(shards) > 1 else ''} {id_list([str(shard) for shard in shards])}"
+    request = cite(call, f"{describe_request(call)} needs {needs}")
+    stall = [] if cause.evidence else cite_stall(past, call)[1:]
+    return cause.violation(text, [call.client, call.node], [request, *stall])
+
+
 def progress(within: float, settled: float, explain: Explain) -> Rule:
     """Make the rule that requests are answered `within` so many seconds.
 
@@ -424,12 +471,8 @@ def progress(within: float, settled: float, explain: Explain) -> Rule:
             past.after(POLL_INTERVAL, partial(overdue, past, first_attempt))
             return None
 
-        cause = explain(past, call)
-        text = (
-            f"{call.client}'s {call.kind} at {first_attempt.time:.3f} s has no reply after "
-            f"{within:g} s without a new fault"
-        )
-        return cause.violation(text, [call.client, call.node], cite_stall(past, call))
+        text = f"{describe_request(call)} has no reply after {within:g} s without a new fault"
+        return _report_stall(past, call, text, explain(past, call))
 
     @rule.on_request("Get", "Put", "Append", "Transact")
     def _expect_reply(past: Past, call: Call) -> None:
@@ -453,12 +496,11 @@ def unaffected_shards(explain: Explain) -> Rule:
         shard = shards_of(call)[0]
         if not is_available(past, owner(past, shard)):
             return None
-        cause = explain(past, call)
         text = (
             f"{PROBE} has waited {UNAFFECTED_REPLY_TIME:g} s for shard {shard}, "
             f"which stays with {owner(past, shard)} while others move"
         )
-        return cause.violation(text, [PROBE, call.node], cite_stall(past, call))
+        return _report_stall(past, call, text, explain(past, call))
 
     @rule.on_request()
     def _expect_reply(past: Past, call: Call) -> None:
@@ -484,7 +526,8 @@ class Leftover(NamedTuple):
     """What a server keeps of a shard that it does not own."""
 
     text: str
-    fact: Evidence
+    facts: list[Evidence]
+    shard: int | None = None
     hint: str = ""
     is_missing_at_owner: bool = False
 
@@ -494,18 +537,21 @@ def _leftover_key(past: Past, server: str, key: str, location: str, fact: Eviden
     shard = shard_of(key)
     new_owner = owner(past, shard)
     kept = f"{server} still has {key!r} {location}"
+    facts = [fact, *cite_last_move(past, shard), *cite_last_transfer(past, server, shard)]
     if _has_key([past.disk.get(new_owner), past.state.get(new_owner)], key):
         hint = (
             f"{new_owner} has that key too. Does {server} learn that the hand-over is complete, "
             "even after a lost message or a restart, and does it then delete its copy?"
         )
-        return Leftover(f"{kept}, although it no longer owns that shard", fact, hint)
+        return Leftover(
+            f"{kept}, although shard {shard} belongs to {new_owner}", facts, shard, hint
+        )
     text = (
         f"the hand-over of shard {shard} has not finished in time: {kept}, and the new owner "
         f"{new_owner} shows no copy of it"
     )
     hint = "What is the hand-over waiting for, and what makes it try again?"
-    return Leftover(text, fact, hint, is_missing_at_owner=True)
+    return Leftover(text, facts, shard, hint, is_missing_at_owner=True)
 
 
 def _find_leftover(past: Past, server: str, owners: list[Any]) -> Leftover | None:
@@ -521,7 +567,7 @@ def _find_leftover(past: Past, server: str, owners: list[Any]) -> Leftover | Non
                     fact = past.cite(server, name, f"{server}'s `{name}` holds {key!r}")
                     return _leftover_key(past, server, key, location, fact)
             write = _last_write(past, server, key)
-            fact = cite(write, f"After this step, {server}'s disk holds {key!r}")
+            fact = cite(write, f"{server} writes {key!r} to its disk")
             return _leftover_key(past, server, key, location, fact)
 
     # An encoded copy escapes that search, but not the limit on size. The limit includes half the
@@ -531,7 +577,8 @@ def _find_leftover(past: Past, server: str, owners: list[Any]) -> Leftover | Non
     if size > LARGE_VALUE * (MAX_COPIES * owned_count + 0.5):
         noun = "shards" if owned_count > 1 else "shard"
         text = f"{server} owns {owned_count or 'no'} {noun}, but its disk holds {size:,} bytes"
-        return Leftover(text, cite(_last_write(past, server), f"{server} last writes to its disk"))
+        fact = cite(_last_write(past, server), f"After this last write, it holds {size:,} bytes")
+        return Leftover(text, [fact])
     return None
 
 
@@ -542,14 +589,7 @@ def _leftovers(past: Past) -> Iterator[tuple[str, Leftover]]:
             yield server, leftover
 
 
-def _report_leftover(
-    past: Past, server: str, leftover: Leftover, cause: Cause | None = None
-) -> Violation:
-    cause = cause or Cause("kept", leftover.hint, cite_last_exchange(past, server))
-    return cause.violation(leftover.text, [server], [leftover.fact, *cite_last_order(past)])
-
-
-def hand_over(settled: float, explain: Callable[[Past], Cause | None]) -> Rule:
+def hand_over(settled: float, explain: Callable[[Past, int | None], Cause | None]) -> Rule:
     """Make the rule that a shard reaches its new owner within `settled` seconds of its move.
 
     It must precede `garbage_collection`, which would take a stalled move for a mere cost.
@@ -559,9 +599,10 @@ def hand_over(settled: float, explain: Callable[[Past], Cause | None]) -> Rule:
 
     def has_stalled(past: Past) -> Violation | None:
         for server, leftover in _leftovers(past):
-            cause = explain(past)
+            cause = explain(past, leftover.shard)
             if cause or leftover.is_missing_at_owner:
-                return _report_leftover(past, server, leftover, cause)
+                cause = cause or Cause("kept", leftover.hint, leftover.facts)
+                return cause.violation(leftover.text, [server], leftover.facts[:1])
         return None
 
     _when_settled(rule, settled, has_stalled)
@@ -575,15 +616,23 @@ def garbage_collection(settled: float) -> Rule:
 
     def keeps_moved_shard(past: Past) -> Violation | None:
         for server, leftover in _leftovers(past):
-            return _report_leftover(past, server, leftover)
+            return Cause("kept", leftover.hint).violation(leftover.text, [server], leftover.facts)
         return None
 
     _when_settled(rule, settled, keeps_moved_shard)
     return rule
 
 
-def cite_last_exchange(past: Past, server: str) -> list[Evidence]:
-    """Cite what became of a server's last message to another server, if it has sent one."""
-    messages = [message for message in past.sent(server) if is_server(message.receiver)]
-    settled_messages = [message for message in messages if message.delivered or message.dropped]
-    return cite_stall(past, settled_messages[-1])[:2] if settled_messages else []
+def cite_last_transfer(past: Past, server: str, shard: int) -> list[Evidence]:
+    """Cite the last message in which a server sent a shard's key to another, and its fate."""
+    transfers = [
+        message
+        for message in past.sent(server)
+        if is_server(message.receiver) and (message.delivered or message.dropped)
+        if message.contains(KEYS[shard])
+    ]
+    if not transfers:
+        return []
+    transfer = transfers[-1]
+    departure = cite(transfer, f"{server} last sends shard {shard} to {transfer.receiver}")
+    return [departure, *cite_stall(past, transfer)[:2]]
