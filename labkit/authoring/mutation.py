@@ -14,6 +14,7 @@ from labkit.authoring.parts import Build, ModelCheckedPart, Part
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.variants import Mutant, Variant, read_variants
 from labkit.catalog import CourseError, cells, current_course
+from labkit.engine.data.given_names import apply_given_names
 from labkit.explore.runs.experiment import Run
 from labkit.node import Node
 
@@ -155,10 +156,13 @@ class MutationSuite:
         if isinstance(program, type):
             replaced_class = program.__bases__[0]
             return {**self._given_names, replaced_class.__name__: program}
-        if self._given_names.keys().isdisjoint(self.exercise.nodes):
-            return self._execute(program, dict(self._given_names))
-        # A given node runs the program's classes, so the two must share their globals.
-        return self._execute(program, self._execute(self.given, dict(self._given_names)))
+        namespace = dict(self._given_names)
+        if not namespace.keys().isdisjoint(self.exercise.nodes):
+            # A given node runs the program's classes, so the two must share their globals.
+            self._execute(self.given, namespace)
+        self._execute(program, namespace)
+        apply_given_names(namespace, self._given_names)
+        return namespace
 
     def node(self, program: Variant, name: str | None = None) -> type[Node]:
         """Return a program's class `name`, by default the first that the exercise asks for."""

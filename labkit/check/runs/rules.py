@@ -216,6 +216,7 @@ class Rule:
             *kinds: The messages' classes, or the names of classes that cannot be imported. A class
                 also matches its subclasses, and the same message between parts (see `Node.part`).
                 A name matches exactly, as in "Vote" or "log.Vote". By default, all messages match.
+                In a lab, the subclasses of a given message have its name (see `Exercise`).
         """
         return self._on("send", kinds)
 

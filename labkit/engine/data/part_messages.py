@@ -37,6 +37,16 @@ def origin(kind: type) -> MessageOrigin | None:
     return _origins.get(kind)
 
 
+def declared_name(kind: type) -> str:
+    """Return a message class's name in the source code, prefixed with its part if it has one.
+
+    This differs from `__name__` only in a lab: see `labkit.engine.data.given_names`.
+    """
+    if message_origin := _origins.get(kind):
+        return f"{message_origin.part}.{declared_name(message_origin.kind)}"
+    return kind.__qualname__.rpartition(".")[2]
+
+
 def to_part(message: Any, part: str) -> Any:
     """Return the message addressed to a part.
 
