@@ -8,10 +8,13 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from inspect import isfunction
 from itertools import chain
 from typing import NamedTuple
 
 from labkit.catalog.cells import COMMENT, RAISE
+from labkit.engine.runtime.timers import Timer
+from labkit.node import Node
 
 # The library's functions whose result must be awaited.
 ASYNC_FUNCTIONS = ("self.sleep", "self.call", "self.receive", "asyncio.sleep")
@@ -47,7 +50,9 @@ def find_mistake(texts: Sequence[str], failure: str, attributes: Collection[str]
     mistakes = chain(
         unwritten_methods,
         properties,
+        _misplaced_handlers(tree, failure),
         _call_mistakes(tree),
+        _uncalled_methods(tree),
         _shared_item_mistakes(tree),
     )
     try:
@@ -124,7 +129,81 @@ def _unwritten_methods(texts: Sequence[str]) -> Iterator[str]:
                     )
 
 
-# --- Calls that are not awaited, or that should not be calls
+# --- Handlers that belong to no class
+
+
+def _misplaced_handlers(tree: ast.Module, failure: str) -> Iterator[str]:
+    """Report a function with `@on` that is not a method, if the program lacks that handler."""
+    methods = [method for _, method in _methods(tree)]
+    handled_kinds = {kind for method in methods for kind in _handled_kinds(method)}
+    nodes = list(ast.walk(tree))
+    used_names = {node.id for node in nodes if isinstance(node, ast.Name) and _is_load(node)}
+    # A node without any handler queues its messages for `receive`, so no error names them.
+    is_deaf = (
+        not handled_kinds
+        and any(list(map(ast.unparse, cls.bases)) == ["Node"] for cls in _classes(tree))
+        and not any(isinstance(node, ast.Attribute) and node.attr == "receive" for node in nodes)
+    )
+
+    for parent in (tree, *methods):
+        for function in parent.body:
+            # A function that the program refers to may be put into a class elsewhere.
+            if not isinstance(function, Function) or function.name in used_names:
+                continue
+            if isinstance(parent, Function):
+                problem = f"stands inside the method `{parent.name}`"
+            else:
+                problem = "stands outside its class"
+            for kind in _handled_kinds(function):
+                if kind not in handled_kinds and (is_deaf or f"@on({kind})" in failure):
+                    yield (
+                        f"The handler `{function.name}` in line {function.lineno} {problem}, so it "
+                        f"never gets {kind}: indent it and its `@on` like the class's other methods"
+                    )
+
+
+def _handled_kinds(function: Function) -> Iterator[str]:
+    for decorator in function.decorator_list:
+        match decorator:
+            case ast.Call(func=ast.Name(id="on"), args=kinds):
+                yield from map(ast.unparse, kinds)
+
+
+# --- Calls that are missing, that are not awaited, or that should not be calls
+
+
+def _uncalled_methods(tree: ast.Module) -> Iterator[str]:
+    """Report a statement such as `timer.cancel`, which names a method of a timer or of the node."""
+    timer_methods = {name for name, member in vars(Timer).items() if isfunction(member)}
+    node_methods = {name for name, member in vars(Node).items() if isfunction(member)} | {"send"}
+    node_methods.update(method.name for _, method in _methods(tree))
+    other_attributes = set(_attributes_that_are_not_methods(tree))
+
+    for cls, method in _methods(tree):
+        # In a `try`, the statement may test whether the attribute exists.
+        blocks = [node for node in ast.walk(method) if isinstance(node, ast.Try | ast.With)]
+        probes = [block.body[0] for block in blocks if "AttributeError" in ast.unparse(block)]
+        for statement in ast.walk(method):
+            match statement:
+                case ast.Expr(value=ast.Attribute(value=owner, attr=name)):
+                    methods = node_methods if ast.unparse(owner) == "self" else timer_methods
+                    if name in methods - other_attributes and statement not in probes:
+                        yield (
+                            f"{_cite_line(statement, cls)} does nothing, because it names the "
+                            "method without calling it: add parentheses, with any arguments inside"
+                        )
+
+
+def _attributes_that_are_not_methods(tree: ast.Module) -> Iterator[str]:
+    """Yield the names of the attributes that may hold data, or be properties with an effect."""
+    for node in ast.walk(tree):
+        match node:
+            case ast.Attribute(attr=name, ctx=ast.Store()):
+                yield name
+            case ast.ClassDef(body=members):
+                yield from (place.name for place, _ in _bindings(members))
+            case ast.FunctionDef(decorator_list=[_, *_]) if not any(_handled_kinds(node)):
+                yield node.name
 
 
 def _call_mistakes(tree: ast.Module) -> Iterator[str]:

@@ -33,6 +33,11 @@ def node(body: str, head: str = "", top: str = "") -> str:
         (node("return self.call(1)"), "is missing an `await`"),
         (node("self.retry()", "async def retry(self): pass"), "is missing an `await`"),
         (node("self.after(1, self.b())"), "calls the timer's method immediately"),
+        (node("self.timer.cancel"), "Line 6 of A (`self.timer.cancel`) does nothing"),
+        (node("for timer in self.timers: timer.reset"), "without calling it"),
+        (node("self.stand", "def stand(self): pass"), "without calling it"),
+        (node("self.start"), "without calling it"),
+        (node("self.send"), "without calling it"),
         (
             node("self.a[1] = dict.fromkeys(self.peers, []); self.a[1][2].append(3)"),
             "write `{key: [] for key in self.peers}` instead",
@@ -58,10 +63,47 @@ def test_each_common_mistake_is_reported(text: str, expected: str) -> None:
         node("self.a = dict.fromkeys(self.peers, 0); self.a[1] += 1"),
         node("self.a = dict.fromkeys(self.peers, []); self.a[1] = self.a[1] + [2]"),
         node("self.a = [[]] * 3; self.a.append([]); self.c[1].append(2)"),
+        node("stop = self.timer.cancel; self.after(1, self.timer.reset)"),
+        node("self.timer.pending; self.now; self.term; msg.start"),
+        node("self.tick", "@property\n    def tick(self): self.n += 1"),
+        node("self.log.reset", top="class Log:\n    reset = property(clear)"),
+        node("self.vote = 1; self.vote", "def vote(self): pass"),
+        node("try: self.timer.cancel\n        except AttributeError: pass"),
+        node("with suppress(AttributeError): self.timer.cancel"),
     ],
 )
 def test_similar_but_correct_code_is_not_reported(text: str) -> None:
     assert find_mistake([text], "") == ""
+
+
+LOOSE = "@on(C)\ndef c(self, msg, sender): pass\n"
+NO_HANDLER = "A has no handler for C (it handles B): add a method with @on(C)"
+
+
+@pytest.mark.parametrize(
+    ("text", "failure", "expected"),
+    [
+        (node("pass") + LOOSE, NO_HANDLER, "`c` in line 8 stands outside its class"),
+        (node(LOOSE.replace("\n", "\n        ")), NO_HANDLER, "inside the method `b`"),
+        (f"class A(Node): pass\n{LOOSE}", "no leader", "outside its class"),
+    ],
+)
+def test_a_handler_that_is_not_a_method_is_reported(text: str, failure: str, expected: str) -> None:
+    assert expected in find_mistake([text], failure)
+
+
+@pytest.mark.parametrize(
+    ("text", "failure"),
+    [
+        (node("pass") + LOOSE, "no leader"),
+        (node("pass", "c = c", top=LOOSE), NO_HANDLER),
+        (node("pass").replace("on(B)", "on(C)") + LOOSE, NO_HANDLER),
+        (f"class A(Given): pass\n{LOOSE}", "no leader"),
+        (f"class A(Node):\n    async def start(self): await self.receive()\n{LOOSE}", "no leader"),
+    ],
+)
+def test_a_harmless_function_with_on_is_not_reported(text: str, failure: str) -> None:
+    assert find_mistake([text], failure) == ""
 
 
 @pytest.mark.usefixtures("slow")
@@ -221,6 +263,13 @@ def test_a_task_is_judged_with_the_given_cells_even_if_they_never_ran(session: N
     assert "Your turn" in session.run("from labkit.course import step\nstep('once')").text
     session.run("from labkit import Node\nclass DeduplicatingShop(Node): pass")
     assert session.run("step('once')").counterexample is not None
+
+
+def test_check_finds_a_handler_that_the_program_does_not_depend_on(session: Notebook) -> None:
+    session.run(f"{lab_suite('raft-election').given}\nfrom labkit.course import check")
+    session.run(f"class Raft(Node): pass\n{LOOSE.replace('(C)', '(Vote)')}")
+    result = session.run("check('raft-election', part='quiet', seed=0)")
+    assert "`c` in line 3 stands outside its class" in result.slip
 
 
 def test_an_attribute_that_is_a_property_is_pointed_out() -> None:
