@@ -137,11 +137,19 @@ class Measure:
             return self.sentence(values)
 
         kinds = {
-            f"`{kind}` ({describe_receivers(receivers)})": sum(receivers.values())
+            f"`{kind}`{_main_receiver(receivers)}": sum(receivers.values())
             for kind, receivers in means.items()
         }
         breakdown = _largest(kinds, _MAX_NAMED_KINDS, "others")
         return f"{self.sentence(values)}. The average consists of {breakdown}"
+
+
+def _main_receiver(amounts: Mapping[str, float]) -> str:
+    """Name the one of several receivers that gets most of the messages, if there is one."""
+    node, amount = max(amounts.items(), key=lambda item: item[1])
+    if len(amounts) == 1 or amount <= sum(amounts.values()) / 2:
+        return ""
+    return f" ({_three_digits(amount)} of them to {node})"
 
 
 def describe_receivers(amounts: Mapping[str, float]) -> str:

@@ -78,14 +78,13 @@ class Pinger(Node):
     [
         (
             2,
-            "The average consists of 4.5 `Ping` (2.5 to n6, 0.5 to n2, 0.5 to n3 and 1 to others) "
-            "and 0.5 `Hello` (all to n2)",
+            "The average consists of 4.5 `Ping` (2.5 of them to n6) and 0.5 `Hello`",
         ),
         (2.5, "none from 16 notes"),
         (0, "never occurred in 3 of 3 runs"),
     ],
 )
-def test_only_a_missed_target_lists_its_messages_by_kind_and_receiver(per, ending):
+def test_only_a_missed_target_lists_its_messages_by_kind(per, ending):
     outcome = evaluate(Pinger, lambda trace: MessageCount(Past.of(trace).sent(), per), size=6)
     assert outcome.parts[0].message.endswith(ending)
 

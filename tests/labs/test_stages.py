@@ -6,6 +6,8 @@ A lab's `stages/1.diff`, `stages/2.diff`, ... are one student's edits, each on t
 import base64
 import re
 from dataclasses import replace
+from difflib import SequenceMatcher
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -32,6 +34,7 @@ STAGES = [
     for lab in STAGED_LABS
     for number, _ in enumerate(lab_suite(lab).exercise.stages, start=1)
 ]
+SKIPS = [(lab, stage) for lab in STAGED_LABS for stage in lab_suite(lab).exercise.skippable]
 
 pytestmark = pytest.mark.usefixtures("slow")
 
@@ -44,6 +47,25 @@ def program_after(lab: str, stage: int) -> str:
     if stage == 0:
         return lab_suite(lab).stub
     return patched(program_after(lab, stage - 1), edit_of(lab, stage))
+
+
+def program_that_skips(lab: str, stage: int) -> str:
+    """Return the program of a student who has made the next stage's edit, but not this one's."""
+    lines = program_after(lab, stage).splitlines(keepends=True)
+    changes = []
+    for other_stage in (stage - 1, stage + 1):
+        other_lines = program_after(lab, other_stage).splitlines(keepends=True)
+        matcher = SequenceMatcher(a=lines, b=other_lines, autojunk=False)
+        for operation, start, end, other_start, other_end in matcher.get_opcodes():
+            if operation != "equal":
+                changes.append((start, end, other_lines[other_start:other_end]))
+
+    changes.sort(key=lambda change: change[:2])
+    for (_, end, _), (start, _, _) in pairwise(changes):
+        assert end <= start, "the next stage changes lines of this one, so it builds on it"
+    for start, end, new_lines in reversed(changes):
+        lines[start:end] = new_lines
+    return "".join(lines)
 
 
 def judge(lab: str, stage: int, program: str) -> ExerciseResult:
@@ -86,6 +108,14 @@ def test_the_edits_are_small_and_give_the_hours(lab: str) -> None:
 def test_a_stage_fails_before_its_edit_and_passes_after_it(lab: str, stage: int) -> None:
     assert judge(lab, stage, program_after(lab, stage - 1)).failed_parts
     result = judge(lab, stage, program_after(lab, stage))
+    assert result.passed, result_text(result)
+
+
+@pytest.mark.parametrize(("lab", "stage"), SKIPS)
+def test_the_stage_after_an_offered_skip_can_be_passed_without_it(lab: str, stage: int) -> None:
+    program = program_that_skips(lab, stage)
+    assert judge(lab, stage, program).failed_parts
+    result = judge(lab, stage + 1, program)
     assert result.passed, result_text(result)
 
 
