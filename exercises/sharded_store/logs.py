@@ -26,7 +26,7 @@ class Entry(NamedTuple):
 
     Attributes:
         step: The step in which one of the group's servers first applied it.
-        command: Its fields, with the name of its class under "$".
+        command: The command's fields, with the name of its class under "$".
         is_answered: Whether that server sent the result of `apply` to whoever had asked.
         result: That result.
     """

@@ -4,9 +4,11 @@ from functools import partial
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import Cause, Past, Scenario, key_value
+from labkit.check import Call, Fields
 
 
 class Get(Message):
@@ -157,10 +159,8 @@ def test_a_new_client_takes_over_when_the_node_crashes() -> None:
     )
 
 
-@pytest.mark.parametrize(
-    ("name", "place"), [("table", "in its `table`"), ("_table", "on its disk")]
-)
-def test_a_wrong_read_cites_the_changes_of_its_key_behind_the_clerk(name: str, place: str) -> None:
+@pytest.mark.parametrize(("name", "place"), [("table", "in `table`"), ("_table", "on its disk")])
+def test_a_wrong_read_cites_the_loss_of_its_key_behind_the_clerk(name: str, place: str) -> None:
     class Server(Node):
         @on(Get, Append, Sorry)
         def execute(self, msg: Any, sender: str) -> Reply:
@@ -182,6 +182,23 @@ def test_a_wrong_read_cites_the_changes_of_its_key_behind_the_clerk(name: str, p
         cluster.run(0.01)
     violation = key_value.linearizability()(cluster.trace)
     assert [fact.text for fact in violation.evidence if fact.node == "n1"] == [
-        f"n1 receives Append from clerk, and sets x {place} to 'b '",
-        f"n1 receives Sorry from clerk, and no longer has x {place}, which was 'a '",
+        f"n1 gets Sorry, and loses x = 'a ' {place}"
     ]
+
+
+@pytest.mark.parametrize(("answer", "kind"), [("b ", "lost"), ("p b ", None)])
+def test_a_pending_put_explains_a_missing_write_only_if_the_reply_shows_it(answer, kind) -> None:
+    def call(kind: str, value: str, seq: int, reply: str | None) -> Call:
+        request = Fields(key="x", value=value)
+        pending = Call(client="ann", node="n1", kind=kind, request=request, time=seq, seq=seq)
+        if reply is None:
+            return pending
+        return replace(pending, ended=seq + 1, end_seq=seq + 1, reply=Fields(answer=reply))
+
+    calls = [
+        call("Append", "a ", 0, "a "),
+        call("Put", "p ", 2, None),
+        call("Append", "b ", 4, answer),
+    ]
+    anomaly = key_value.find_anomaly(calls, calls[-1])
+    assert (anomaly and anomaly.kind) == kind

@@ -56,7 +56,7 @@ def shapes_in(svg: ElementTree.Element, attribute: str, value: str) -> list[Elem
         ("absence", ["Time is up: c1 still waits for n1", "9 times"]),
         ("restart", ["n1 restarts", "value: 7 → 0"]),
         ("cost", ["limit 2", "3 retries", "0.1 s 0.4 s"]),
-        ("exception", ["n1 runs tick() on a timer, and raises an exception"]),
+        ("exception", ["n1 runs tick() on a timer, and raises ZeroDivisionError"]),
         ("lasting state", ["n1 value 7", "n2 value 0", "at the end"]),
     ],
 )
