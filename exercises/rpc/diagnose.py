@@ -66,15 +66,39 @@ def arrivals(past: Past, call: Call, server: str = SERVER) -> list[Step]:
     ]
 
 
+def name_request(request: Envelope) -> str:
+    """Name a Request with its command, as in "Request 3, Append(x, 'milk ')"."""
+    name = f"Request {request['number']}"
+    command = request["command"]
+    if not isinstance(command, dict):
+        return name
+    value = f", {brief(repr(command['value']))}" if "value" in command else ""
+    return f"{name}, {command.get('$')}({command.get('key')}{value})"
+
+
 def cite_request(request: Envelope) -> Evidence:
     """Cite the sending of a Request."""
-    return cite(request, f"{request.sender} sends Request {request['number']}")
+    return cite(request, f"{request.sender} sends {name_request(request)}")
 
 
-def cite_arrival(step: Step) -> Evidence:
-    """Cite a step in which the server received a Request, with its reaction."""
+def _has_arrived_before(past: Past, step: Step) -> bool:
+    """Return whether the server had received a step's Request before, with the same command."""
     assert step.message is not None
-    text = f"The server receives {step.message.sender}'s Request {step.message['number']}"
+    earlier_messages = [other.message for other in past.steps(SERVER) if other.seq < step.seq]
+    return any(
+        message.fields.get("command") == step.message["command"]
+        and request_id(message) == request_id(step.message)
+        for message in filter(None, earlier_messages)
+    )
+
+
+def cite_arrival(past: Past, step: Step) -> Evidence:
+    """Cite a step in which the server received a Request, with its reaction."""
+    request = step.message
+    assert request is not None
+    text = f"The server gets {request.sender}'s {name_request(request)}"
+    if _has_arrived_before(past, step):
+        text = f"The server gets {request.sender}'s Request {request['number']} again"
     replies = [message for message in step.sent if message.kind == "Reply"]
     if replies:
         text += f", and answers {brief(repr(replies[0]['answer']))}"
@@ -218,7 +242,8 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
     last_attempt = sent[-1]
     if past.now > last_attempt.time + GAVE_UP:
         advice = f"last at {last_attempt.time:.3f} s. Does it keep retrying, at least every 2 s?"
-        evidence = [cite_request(last_attempt)]
+        fact = f"{client} sends Request {last_attempt['number']}, and never sends it again"
+        evidence = [cite(last_attempt, fact)]
         if len(sent) == 1:
             return Cause("no-retry", f"{client} sent it once, {advice}", evidence)
         return Cause("gave-up", f"{client} sent it {len(sent)} times, {advice}", evidence)
@@ -231,7 +256,7 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
 def _why_reply_is_ignored(reply: Envelope, last_attempt: Envelope) -> Cause:
     """Explain why a request is still pending, although a reply to it has arrived."""
     client = last_attempt.sender
-    fact = f"The server sends {reply.receiver} a {reply.kind}, which arrives"
+    fact = f"The server's {reply.kind} reaches {reply.receiver}, but the user gets none"
     hint = ""
     if reply.receiver == client and reply.delivered and last_attempt.time > reply.delivered:
         hint = (
@@ -245,7 +270,7 @@ def _why_server_is_silent(past: Past, request: Envelope, arrival_steps: list[Ste
     """Explain why the server did not reply in the last of the steps in which a request arrived."""
     client = request.sender
     number = request["number"]
-    silence = cite_arrival(arrival_steps[-1])
+    silence = cite_arrival(past, arrival_steps[-1])
     if release := _first_reaching(past, request, "done", number):
         hint = (
             f"{client} sent done={release['done']} while its request {number} was pending. "
@@ -257,14 +282,14 @@ def _why_server_is_silent(past: Past, request: Envelope, arrival_steps: list[Ste
             f"The server's reply to Request {number} was lost, "
             "and it does not reply to the retries. Does it send the saved reply again?"
         )
-        return Cause("silent-on-retry", hint, [silence, cite_arrival(answering_steps[0])])
+        return Cause("silent-on-retry", hint, [silence, cite_arrival(past, answering_steps[0])])
     if later := _first_reaching(past, request, "number", number + 1, before=arrival_steps[0].seq):
         hint = (
             f"Request {number} arrived after one with a higher number, and the server has never "
             "replied to it. Does it assume that requests arrive in order?"
         )
-        return Cause("overtaken", hint, [cite_arrival(arrival_steps[0]), cite_request(later)])
-    return Cause("server-silent", evidence=[silence, cite_arrival(arrival_steps[0])])
+        return Cause("overtaken", hint, [cite_arrival(past, arrival_steps[0]), cite_request(later)])
+    return Cause("server-silent", evidence=[silence, cite_arrival(past, arrival_steps[0])])
 
 
 def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
@@ -281,7 +306,10 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
         return Cause("answered-locally", hint)
     if anomaly.kind == "applied-twice" and write is not None:
         return _why_executed_again(past, write)
-    if cause := _why_misidentified(past, call) or _why_reply_mismatched(past, call):
+    if cause := _why_misidentified(past, call):
+        answers = [cite_arrival(past, step) for step in arrivals(past, call)[:1]]
+        return cause._replace(evidence=[*cause.evidence, *answers])
+    if cause := _why_reply_mismatched(past, call):
         return cause
 
     # A Put that is executed twice makes no value appear twice, but it undoes the writes in between.
@@ -294,7 +322,7 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
             return cause
 
     write_arrivals = arrivals(past, write)[:1] if write else []
-    evidence = [cite_arrival(step) for step in write_arrivals + arrivals(past, call)[:1]]
+    evidence = [cite_arrival(past, step) for step in write_arrivals + arrivals(past, call)[:1]]
     if write_arrivals and (cause := _why_lost_in_crash(past, write_arrivals[0], call.end_seq)):
         return cause._replace(evidence=[*evidence, *cause.evidence])
     return Cause(anomaly.kind, evidence=evidence)
@@ -345,7 +373,7 @@ def _why_executed_again(past: Past, write: Call) -> Cause | None:
         return None
     first, second = executions[:2]
     assert first.message is not None and second.message is not None
-    evidence = [cite_arrival(second), cite_arrival(first)]
+    evidence = [cite_arrival(past, second), cite_arrival(past, first)]
 
     number = first.message["number"]
     if request_id(first.message) != request_id(second.message):
@@ -431,7 +459,7 @@ def _why_reply_is_foreign(past: Past, reply: Envelope, first_reply: Envelope) ->
     request = reply.cause
     assert request is not None and reply.step is not None and first_reply.step is not None
     number = request["number"]
-    evidence = [cite_arrival(reply.step)]
+    evidence = [cite_arrival(past, reply.step)]
     if reply["number"] != number:
         hint = f"The server answered Request {number} with a Reply numbered {reply['number']}"
         return Cause("wrong-number", hint, evidence)
@@ -442,7 +470,7 @@ def _why_reply_is_foreign(past: Past, reply: Envelope, first_reply: Envelope) ->
             f"The server replied differently to two copies of Request {number}. Does a duplicate "
             "get the saved reply?"
         )
-        return Cause("reply-changed", hint, [*evidence, cite_arrival(first_reply.step)])
+        return Cause("reply-changed", hint, [*evidence, cite_arrival(past, first_reply.step)])
 
     if _seems_executed(past, first_reply):
         return None  # so another client can have got the same answer only by coincidence
@@ -483,20 +511,20 @@ def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -
 
     missing_words = set(expected[latest_id].split()) - set(words)
     write_arrivals = _arrivals_of_write(past, missing_words)
-    evidence = [cite_arrival(step) for step in write_arrivals[:1]]
+    evidence = [cite_arrival(past, step) for step in write_arrivals[:1]]
     if write_arrivals and (cause := _why_lost_in_crash(past, write_arrivals[0], math.inf)):
         return cause._replace(evidence=[*evidence, *cause.evidence])
 
     if answering_steps := [step for step in arrivals_of(past, latest_id)[:-1] if step.sent]:
         hint = "This request is a retry. Does it get the same reply as the first time?"
-        return Cause("reply-changed", hint, [cite_arrival(answering_steps[0])])
+        return Cause("reply-changed", hint, [cite_arrival(past, answering_steps[0])])
     for other, other_answer in expected.items():
         if other != latest_id and other.number == latest_id.number and other_answer == answer:
             hint = (
                 f"That is the answer to another client's Request {latest_id.number}. "
                 "Does the store identify a request by both client and number?"
             )
-            return Cause("ignores-client", hint, [cite_arrival(arrivals_of(past, other)[0])])
+            return Cause("ignores-client", hint, [cite_arrival(past, arrivals_of(past, other)[0])])
     return Cause("wrong-reply", evidence=evidence)
 
 
@@ -516,11 +544,11 @@ def _arrivals_of_write(past: Past, words: Collection[str]) -> list[Step]:
 def _why_value_appears_twice(past: Past, write_arrivals: list[Step]) -> Cause:
     """Explain a repeated value by the arrivals of the request that wrote it."""
     if len(write_arrivals) < 2:
-        return Cause("wrong-reply", evidence=[cite_arrival(step) for step in write_arrivals])
+        return Cause("wrong-reply", evidence=[cite_arrival(past, step) for step in write_arrivals])
     first, *_, last = write_arrivals
     request = last.message
     assert request is not None
-    evidence = [cite_arrival(first), cite_arrival(last)]
+    evidence = [cite_arrival(past, first), cite_arrival(past, last)]
     if _first_reaching(past, request, "number", request["number"] + 1, before=last.seq):
         hint = (
             "A late duplicate arrived, and a value now appears twice. "
@@ -545,7 +573,7 @@ def why_large(past: Past, node: str) -> Cause:
         if isinstance(item, dict | list):
             place += f"[{name!r}]"
             value = item
-    text = f"After this write, {node}'s `{place}` holds {encoded_size(value):,} bytes"
+    text = f"{node}'s `{place}` holds {encoded_size(value):,} bytes by now"
     writes = [step for step in past.steps(node) if key in step.written]
     evidence = [cite(write, text) for write in writes[-1:]]
 
@@ -583,7 +611,7 @@ def _why_done_is_stuck(past: Past, client: str) -> Cause | None:
     )
     evidence = [
         cite(arrival_steps[oldest], f"{client} receives the Reply to Request {oldest}"),
-        cite(last, f"{client} sends Request {last['number']} with done={last['done']}"),
+        cite(last, f"{client}'s Request {last['number']} still says done={last['done']}"),
     ]
     first_with_done = next(request for request in requests if request["done"] == done)
     if done and (restart := _restart_between(past, client, first_with_done.seq, last.seq)):
