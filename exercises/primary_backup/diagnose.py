@@ -15,7 +15,6 @@ from labkit.authoring import (
     Step,
     brief,
     cite,
-    id_list,
     nested_values,
     plain,
 )
@@ -28,6 +27,8 @@ SERVICE = "views"
 # suspect the server.
 MAX_PING_GAP = 0.12
 SUSPICION_LIFETIME = 0.5  # seconds for which such a silence justifies a new view
+# A primary that has sent its backup nothing for so many seconds has stopped retrying.
+RETRY_SILENCE = 1.0
 FENCING_QUESTION = "Does it refuse every message from another view, whether older or newer?"
 
 
@@ -242,23 +243,25 @@ def _cite_change(step: Step) -> Evidence:
     message = step.message
     assert message is not None
     text = (
-        f"{step.node}, in view {step.before['view']}, changes {id_list(list(step.changed))} on the "
-        f"{message.kind} that {message.sender} sent in view {_view_of_sender(message)}"
+        f"{step.node}, in view {step.before['view']}, acts on the {message.kind} that "
+        f"{message.sender} sent in view {_view_of_sender(message)}"
     )
     return cite(step, text, attribute="view")
 
 
-def _cite_replication(past: Past, view: View) -> list[Evidence]:
-    """Cite a primary's last message to its backup, and where their data came from."""
-    evidence = []
-    if view.backup in past.nodes:
-        for message in past.sent(view.primary, to=view.backup)[-1:]:
-            contents = brief(message.message)
-            text = f"{view.primary}'s last message to its backup {view.backup} is {contents}"
-            evidence.append(cite(message, text))
-    for server in reversed(view.members):
-        evidence += cite_handover(past, server, before=past.seq)
-    return evidence
+def _cite_takeover(past: Past, reply: Envelope, key: str) -> list[Evidence]:
+    """Cite the step in which a reply's sender last became the primary, with what it held then."""
+    server = reply.sender
+    for step in reversed(past.steps(server)):
+        if step.first > reply.seq or step.changed.get("role") != "primary":
+            continue
+        text = f"{server} becomes the primary of view {step.after['view']}"
+        data = step.after.get("store.data")  # None if the design keeps its data elsewhere
+        if isinstance(data, dict):
+            value = f"{key} = {brief(repr(data[key]))}" if key in data else f"no value for {key}"
+            text += f", and has {value}"
+        return [cite(step, text)]
+    return []
 
 
 def _last_transfer(past: Past, backup: str) -> tuple[Envelope, list[Envelope]] | None:
@@ -294,13 +297,19 @@ def early_acknowledgement(past: Past, backup: str) -> Cause | None:
         f"{fact} without hearing from its backup {backup} in that view. Does it wait until the "
         "backup has the data? And what does it do if a view ends during that wait?"
     )
-    evidence = [cite(ping, f"{ping.sender} acknowledges view {ping['view']}")]
-    return Cause("acknowledged-too-early", hint, evidence)
+    text = (
+        f"{ping.sender} acknowledges view {ping['view']} without hearing from its backup {backup}"
+    )
+    return Cause("acknowledged-too-early", hint, [cite(ping, text)])
 
 
 def why_stalled(past: Past, view: View, diagnosis: str) -> Cause:
     """Explain a primary's silence, which may go back to a transfer between different views."""
-    evidence = _cite_replication(past, view)
+    handovers = [
+        fact for server in reversed(view.members) for fact in cite_handover(past, server, past.seq)
+    ]
+    cause = _why_backup_is_awaited(past, view, diagnosis)
+    evidence = [*cause.evidence, *handovers]
     for server in view.members:
         transfer = _last_transfer(past, server)
         if transfer is None:
@@ -312,7 +321,66 @@ def why_stalled(past: Past, view: View, diagnosis: str) -> Cause:
                 f"which was in view {_view_of_sender(answers[-1])}. {FENCING_QUESTION}"
             )
             return Cause(diagnosis, hint, evidence)
-    return Cause(diagnosis, evidence=evidence)
+    return cause if cause.hint else cause._replace(evidence=evidence)
+
+
+def _why_backup_is_awaited(past: Past, view: View, diagnosis: str) -> Cause:
+    """Say what became of a primary's last message to its backup in a view."""
+    primary = view.primary
+    backup = view.backup
+    if backup not in past.nodes:
+        return Cause(diagnosis)
+    sent = past.sent(primary, to=backup, since=view.time)
+    settled = [message for message in sent if message.dropped or message.delivered is not None]
+    if not settled:
+        if sent or past.state[primary]["view"] != view.number:
+            return Cause(diagnosis)
+        text = f"{primary} begins view {view.number}, and sends its backup {backup} nothing in it"
+        return Cause(diagnosis, evidence=[past.cite(primary, "view", text)])
+
+    message = settled[-1]
+    has_stopped = sent[-1].time < past.now - RETRY_SILENCE
+    text = f"{primary} still sends its backup {backup} a {message.kind}"
+    if has_stopped:
+        text = f"{primary} sends its backup {backup} a {message.kind}, and nothing after it"
+    evidence = [cite(message, text)]
+
+    answers = past.sent(backup, to=primary, since=view.time)
+    if later_answers := [answer for answer in answers if answer.seq > message.seq]:
+        answer = later_answers[0]
+        evidence.append(cite(answer, f"{backup} then sends {primary} a {answer.kind}"))
+        if not answer.dropped:
+            return Cause(diagnosis, evidence=evidence)
+    else:
+        evidence += [
+            cite(step, f"{backup}, in view {step.after['view']}, does not answer it")
+            for step in past.steps(backup, message.time)
+            if step.message is message
+        ]
+    if has_stopped:
+        hint = (
+            f"{primary} has had no answer to its {message.kind}, and has sent {backup} nothing "
+            f"since {message.time:.3f} s. Does it retry until it gets an answer, or the view ends?"
+        )
+        return Cause(diagnosis, hint, evidence)
+    if later_answers or message.dropped or message.delivered == past.now:
+        return Cause(diagnosis, evidence=evidence)
+
+    return _why_retry_is_ignored(message, answers, Cause(diagnosis, evidence=evidence))
+
+
+def _why_retry_is_ignored(retry: Envelope, answers: list[Envelope], cause: Cause) -> Cause:
+    """Add to a cause that the retry's receiver has answered an earlier copy, if it has."""
+    backup = retry.receiver
+    for answer in answers:
+        if answer.dropped and answer.cause and answer.cause.fields == retry.fields:
+            hint = (
+                f"{backup}'s answer to {retry.sender}'s {retry.kind} was lost, and it does not "
+                "answer the retries. Does a duplicate get an acknowledgement too?"
+            )
+            text = f"{backup} answers a {retry.kind}, but the answer is lost"
+            return Cause(cause.diagnosis, hint, [*cause.evidence, cite(answer, text)])
+    return cause
 
 
 def why_unanswered(past: Past, call: Call) -> Cause | None:
@@ -399,10 +467,12 @@ def _was_promoted_after_restart(past: Past, reply: Envelope) -> bool:
     return roles[:2] == ["idle", "primary"] and roles.count("primary") == 1
 
 
-def _cite_reply(call: Call, reply: Envelope) -> Evidence:
+def _cite_reply(call: Call, reply: Envelope, circumstance: str = "") -> Evidence:
+    """Cite a server's reply with a circumstance, which is by default its role and its view."""
     assert reply.step is not None
     state = reply.step.after
-    text = f"{reply.sender} answers {describe(call)} as {state['role']} in view {state['view']}"
+    circumstance = circumstance or f"as {state['role']} in view {state['view']}"
+    text = f"{reply.sender} answers {call.client}'s {call.kind} {circumstance}"
     return cite(reply.step, text, attribute="role")
 
 
@@ -426,8 +496,8 @@ def _unsafe_reply(
             f"{fact}, having become the primary right after a restart. "
             "Where did its data come from?"
         )
-        boots = [boot for boot in past.boots(server) if boot.seq < reply.seq]
-        return Cause("restarted-primary", hint, [*evidence, cite(boots[-1], f"{server} restarts")])
+        takeover = _cite_takeover(past, reply, call.request["key"])
+        return Cause("restarted-primary", hint, [*takeover, *evidence])
 
     role = reply.step.after["role"]
     confirmations = _confirmations(past, call, reply)
@@ -447,6 +517,8 @@ def _unsafe_reply(
     if not confirmations:
         diagnosis = "unconfirmed-read" if call.kind == "Get" else "unconfirmed-write"
         fact += " without hearing from its backup after the request arrived"
+        backup = reply.step.after["backup"]
+        evidence[0] = _cite_reply(call, reply, f"without hearing from its backup {backup}")
         if is_deposed:
             hint = f"{fact}. How does it know that it is still the primary?"
             return Cause(diagnosis, hint, evidence)
@@ -468,7 +540,7 @@ def _unsafe_reply(
         f"{fact} after hearing from {peer}, which was already in view {peers_view}. "
         f"{FENCING_QUESTION}"
     )
-    text = f"{peer}, in view {peers_view}, sends {server} {confirmation.kind}"
+    text = f"{peer} is in view {peers_view}, but still answers {server}'s {confirmation.cause.kind}"
     return Cause("old-view-confirmed", hint, [cite(confirmation, text), *evidence])
 
 
@@ -484,6 +556,11 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
         cause = _unsafe_reply(past, anomaly.call, reply, must_be_replicated=False)
         if cause is None and write is not None:
             cause = _why_write_is_missing(past, write, reply)
+            if cause is not None:
+                takeover = _cite_takeover(past, reply, write.request["key"])
+                cause = cause._replace(
+                    evidence=[*cause.evidence[:1], *takeover, *cause.evidence[1:]]
+                )
     if cause is not None:
         return cause
     handover = cite_handover(past, reply.sender, before=reply.seq)
@@ -494,7 +571,8 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
             f"{reply['answer']!r}. Do both servers execute the requests in the same order? "
             "Messages can overtake each other, and so can two handlers at an `await`"
         )
-        return Cause("other-order", hint, evidence)
+        first_writes = _cite_first_writes(past, anomaly.call.request["key"], other_reply, reply)
+        return Cause("other-order", hint, first_writes or evidence)
     return Cause(anomaly.kind, evidence=evidence)
 
 
@@ -508,6 +586,21 @@ def _reply_in_other_order(past: Past, reply: Envelope) -> Envelope | None:
         if other_words != words and sorted(other_words) == sorted(words):
             return other_reply
     return None
+
+
+def _cite_first_writes(past: Past, key: str, *replies: Envelope) -> list[Evidence]:
+    """For two replies that differ in order, cite which write each of their senders did first."""
+    orders = [str(reply["answer"]).split() for reply in replies]
+    first_words = next(words for words in zip(*orders, strict=True) if len(set(words)) > 1)
+    evidence = []
+    for reply, word in zip(replies, first_words, strict=True):
+        for step in past.steps(reply.sender):
+            data = step.after.get("store.data")  # None if the design keeps its data elsewhere
+            if isinstance(data, dict) and word in str(data.get(key, "")).split():
+                text = f"{step.node}, the {step.after['role']}, puts {word!r} first"
+                evidence.append(cite(step, text))
+                break
+    return evidence
 
 
 def _why_repeated(past: Past, write: Call, reply: Envelope) -> Cause | None:
@@ -572,8 +665,9 @@ def _faulty_transfer(past: Past, write: Call, server: str, before: int) -> Cause
             f"the {message.kind} that {message.sender} sent in view {sender['view']}, "
             f"when its role was {sender['role']}"
         )
-        evidence = [cite(step, f"{server} receives {brief(message.message)} from {message.sender}")]
+        arrival = f"{server} gets a {message.kind} from {message.sender}'s view {sender['view']}"
         if has_write(dict(step.before)):
+            evidence = [cite(step, f"{arrival}, and loses that write")]
             hint = f"{server} had that write, but lost it on receiving {source}. "
             return Cause("overwritten", hint + _overwrite_question(step, message), evidence)
         # A design may keep its store where the trace does not show it.
@@ -583,6 +677,7 @@ def _faulty_transfer(past: Past, write: Call, server: str, before: int) -> Cause
                 f"That write was in {source}. {server} answered, but did not store the write. "
                 "Does a backup load the state transfer of every new view?"
             )
+            evidence = [cite(step, f"{arrival} with that write, but does not store it")]
             return Cause("transfer-ignored", hint, evidence)
     return None
 

@@ -240,7 +240,7 @@ def _incomplete_view(past: Past) -> Violation | None:
     if not view.acknowledged:
         cause = _why_unacknowledged(past, view)
         text = f"{view.primary} has not acknowledged {view} {time_phrase}"
-        evidence = [*cause.evidence, cite_view(view), *cite_last_ping(past, view.primary)]
+        evidence = [*cause.evidence, cite_view(view)]
         return Violation(text, view.members, cause.hint, cause.diagnosis, evidence=evidence)
     return None
 

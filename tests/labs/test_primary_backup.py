@@ -120,3 +120,17 @@ def test_a_correct_program_clears_a_backlog_beyond_the_judged_load(name, user_co
     run = part.run(PRIMARY_BACKUP.build(PRIMARY_BACKUP.correct[name]), 0)
     assert run.violation is None
     assert not run.undecided
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(
+    ("name", "question"),
+    [
+        ("tells-the-backup-once", "Does it retry"),
+        ("acknowledges-a-state-transfer-only-once", "Does a duplicate get an acknowledgement"),
+    ],
+)
+def test_a_stall_says_which_of_the_two_servers_has_fallen_silent(name, question):
+    mutant = PRIMARY_BACKUP.mutants[name]
+    seed = PRIMARY_BACKUP.known_seed(mutant, "restarts")
+    assert question in PRIMARY_BACKUP.run(mutant.program, "restarts", seed).violation.hint
