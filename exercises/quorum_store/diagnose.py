@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from dataclasses import replace
 from itertools import combinations
 from typing import Any
 
@@ -15,7 +14,6 @@ from labkit.authoring import (
     Past,
     Violation,
     cite,
-    describe_call,
     id_list,
 )
 
@@ -86,17 +84,31 @@ def _version(past: Past, call: Call) -> Any:
     return None
 
 
+def _version_text(version: Any) -> str:
+    """Write a version as the program does. The trace holds a tuple as a list."""
+    return repr(tuple(version) if isinstance(version, list) else version)
+
+
+def _contents(message: Envelope) -> str:
+    """Describe what an Update or a Copy carries."""
+    return f"{message['value']!r} with version {_version_text(message['version'])}"
+
+
 def _cite_call(call: Call) -> Evidence:
-    return cite(call, describe_call(call))
+    """Cite a read or a write that has been answered."""
+    if call.kind == "Read":
+        return cite(call, f"{call.client} reads {_value(call)!r}")
+    return cite(call, f"{call.client}'s write of {_value(call)!r} has finished")
 
 
-def _cite_message(message: Envelope) -> Evidence:
-    """Cite an Update or a Copy."""
-    text = (
-        f"{message.sender} sends {message.receiver} {message['value']!r} with version "
-        f"{message['version']} in its {message.kind}"
-    )
-    return cite(message, text)
+def _cite_copy(copy: Envelope) -> Evidence:
+    return cite(copy, f"{copy.sender} reports {_contents(copy)}")
+
+
+def _cite_update(past: Past, update: Envelope, text: str = "") -> list[Evidence]:
+    """Cite the arrival of an Update, by default with its contents."""
+    text = text or f"{update.receiver} receives {_contents(update)}"
+    return [cite(step, text) for step in past.steps(update.receiver) if step.message is update]
 
 
 def cite_copies(past: Past, call: Call) -> list[Evidence]:
@@ -104,13 +116,25 @@ def cite_copies(past: Past, call: Call) -> list[Evidence]:
     first_copies: dict[str, Envelope] = {}
     for copy in _copies(past, call):
         first_copies.setdefault(copy.sender, copy)
-    return [_cite_message(copy) for copy in first_copies.values()]
+    return [_cite_copy(copy) for copy in first_copies.values()]
 
 
 def _cite_version(past: Past, write: Call) -> list[Evidence]:
     """Cite the step in which a client gave a write its version."""
     updates = _about_key(write, past.sent(write.node, "Update", since=write.time))
-    return [_cite_message(update) for update in updates if update["value"] == _value(write)][:1]
+    return [
+        cite(update, f"{write.node} writes {_contents(update)}")
+        for update in updates
+        if update["value"] == _value(write)
+    ][:1]
+
+
+def _cite_last_holder(past: Past, write: Call, before: int) -> list[Evidence]:
+    """Cite the last Copy with a write's value that a server sent before an event."""
+    copies = _about_key(write, past.sent(kind="Copy", since=write.time))
+    return [
+        _cite_copy(copy) for copy in copies if copy["value"] == _value(write) and copy.seq < before
+    ][-1:]
 
 
 def why_unanswered(past: Past, call: Call) -> Cause | None:
@@ -134,7 +158,7 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
     }
     if len(responses) >= MAJORITY:
         fact = f"{id_list(sorted(responses))} have replied to its {phase}"
-        evidence = [_cite_message(copy) for copy in responses.values()]
+        evidence = [_cite_copy(copy) for copy in responses.values()]
         for server in SERVERS:
             if server not in responses and not past.connected(client, server):
                 hint = f"{fact}. Is it waiting for {server}, which it may never reach again?"
@@ -172,9 +196,7 @@ def why_wrong(past: Past, read: Call) -> Violation | None:
                 versioned_calls.append((call, version))
     if finding := _find_stale_read(past, versioned_calls):
         return finding
-    if finding := _find_bad_versions(past, versioned_calls):
-        return replace(finding, evidence=[*finding.evidence, _cite_call(read)])
-    return None
+    return _find_bad_versions(past, versioned_calls, read)
 
 
 def _find_stale_read(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Violation | None:
@@ -195,7 +217,9 @@ def _find_stale_read(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Vio
     return None
 
 
-def _find_bad_versions(past: Past, versioned_calls: list[tuple[Call, Any]]) -> Violation | None:
+def _find_bad_versions(
+    past: Past, versioned_calls: list[tuple[Call, Any]], read: Call
+) -> Violation | None:
     """Explain the newest write whose version is not unique, or is lower than an earlier write's."""
     writes = [(call, version) for call, version in versioned_calls if call.kind == "Write"]
     for (new_write, new_version), (old_write, old_version) in combinations(writes, 2):
@@ -204,26 +228,32 @@ def _find_bad_versions(past: Past, versioned_calls: list[tuple[Call, Any]]) -> V
         is_same = new_version == old_version
         if _precedes(old_write, new_write) and (is_same or _is_older(new_version, old_version)):
             text = (
-                f"{_value(old_write)!r} had been written with version {old_version}. Then "
-                f"{new_write.node} gave {_value(new_write)!r} version {new_version}"
+                f"{_value(new_write)!r} was written after {_value(old_write)!r}, but its version "
+                f"{_version_text(new_version)} is not higher than {_version_text(old_version)}. "
+                f"A later read returned {_value(read)!r}"
             )
             cause = _why_version_too_low(past, new_write, new_version)
         elif is_same:
             text = (
                 f"{_value(old_write)!r} and {_value(new_write)!r} have the same version, "
-                f"{new_version}, so servers disagree on which is newer"
+                f"{_version_text(new_version)}, so servers disagree on which is newer"
             )
             cause = _why_same_version(past, old_write, new_write)
         else:
             continue
         evidence = _cite_version(past, new_write) + _cite_version(past, old_write)
-        return cause.violation(text, (), evidence)
+        evidence += [_cite_call(read), *cause.evidence]
+        for write in (old_write, new_write):
+            evidence += _cite_last_holder(past, write, before=read.end_seq or past.seq)
+        return Violation(text, (), cause.hint, cause.diagnosis, evidence=evidence)
     return None
 
 
 def _why_version_too_low(past: Past, write: Call, version: Any) -> Cause:
     hint = "A write needs a version higher than any that a majority reports"
-    evidence = cite_copies(past, write)[:MAJORITY]
+    # The replies to the write's own Update say nothing about how it chose its version.
+    copies = [copy for copy in _copies(past, write) if copy["value"] != _value(write)]
+    evidence = [_cite_copy(copy) for copy in copies[:MAJORITY]]
     if isinstance(version, list) and any(isinstance(part, float) for part in version):
         hint += ". Does this version come from a clock? Clocks disagree"
         return Cause("clock-version", hint, evidence)
@@ -264,8 +294,10 @@ def _why_stale(past: Past, earlier_call: Call, version: Any, read: Call) -> Caus
         holders_text = f"only {holders[0]}" if holders else "no server"
         value = _value(earlier_call)
         fact = f"When {earlier_call.node} replied, {holders_text} had received {value!r}"
-        evidence = [cite(earlier_call.answer, f"{earlier_call.node} replies")]
-        evidence += map(_cite_message, timely_updates[:1])
+        evidence = []
+        if timely_updates:
+            evidence += _cite_update(past, timely_updates[0], f"{value!r} reaches {holders_text}")
+        evidence += cite_copies(past, read)[:MAJORITY]
         if earlier_call.kind == "Read":
             hint = f"{fact}. What must hold before a read returns, so that later reads find it?"
             return Cause("no-write-back", hint, evidence)
@@ -279,20 +311,20 @@ def _why_stale(past: Past, earlier_call: Call, version: Any, read: Call) -> Caus
     if len(servers) < MAJORITY:
         replies_text = f"a reply only from {servers[0]}" if servers else "no reply"
         fact = f"{read.node} received {replies_text} for this read"
-        evidence = [_cite_message(copy) for copy in fresh_copies[:MAJORITY]]
+        evidence = [_cite_copy(copy) for copy in fresh_copies[:MAJORITY]]
         if late_copies := [copy for copy in copies if copy not in fresh_copies]:
             hint = (
                 f"{fact}. It also received a late reply to an earlier message. Can it tell old "
                 "replies from new ones?"
             )
-            return Cause("old-answer", hint, [_cite_message(late_copies[-1]), *evidence])
+            return Cause("old-answer", hint, [_cite_copy(late_copies[-1]), *evidence])
         hint = f"{fact}. Does it wait for replies from two different servers?"
         return Cause("read-without-quorum", hint, evidence)
 
     # Did one of the replies have the version?
     for copy in fresh_copies:
         if not _is_older(copy["version"], version):
-            fact = f"{copy.sender} had sent {read.node} version {copy['version']} by then"
+            fact = f"{copy.sender} had sent {read.node} {_contents(copy)} by then"
             hint = f"{fact}. Does it return the highest version among the replies that it counts?"
             return Cause("newest-ignored", hint, cite_copies(past, read))
     cause = _why_copies_are_old(past, newer_updates, fresh_copies)
@@ -315,8 +347,8 @@ def _why_copies_are_old(
         if not stored_updates or server in wiped_servers:
             continue
         stored_at = stored_updates[-1].delivered or 0
-        fact = f"{server} had received version {stored_updates[-1]['version']}"
-        evidence = [_cite_message(stored_updates[-1]), _cite_message(copy)]
+        fact = f"{server} had received {_contents(stored_updates[-1])}"
+        evidence = [*_cite_update(past, stored_updates[-1]), _cite_copy(copy)]
         for boot in past.boots(server, stored_at):
             if boot.time <= copy.time:
                 hint = f"{fact}, but no longer had it after a restart"
@@ -330,8 +362,8 @@ def _why_copies_are_old(
                     f"{fact}, and then overwrote it with a lower version. A server must keep the "
                     "higher version"
                 )
-                return Cause("overwritten", hint, [_cite_message(update), *evidence])
-        hint = f"{fact}, but replied with version {copy['version']}. Why did it not keep the value?"
+                return Cause("overwritten", hint, [*_cite_update(past, update), *evidence])
+        hint = f"{fact}, but replied with {_contents(copy)}. Why did it not keep the value?"
         return Cause("not-stored", hint, evidence)
 
     lagging_copies = [copy for copy in copies if copy.sender not in wiped_servers]
@@ -342,7 +374,7 @@ def _why_copies_are_old(
         )
         evidence = [
             cite(wipes[0], f"{wiped_servers[0]} loses its disk"),
-            _cite_message(lagging_copies[0]),
+            _cite_copy(lagging_copies[0]),
         ]
         return Cause("no-repair", hint, evidence)
     return None
