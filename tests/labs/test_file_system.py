@@ -25,3 +25,11 @@ def test_the_audit_alone_exposes_copies_that_are_not_on_the_disks() -> None:
 def test_the_time_to_heal_does_not_include_garbage_collection() -> None:
     result = FILES.judge(FILES.wrong("never-tidies-up"), parts=["one dies"])
     assert result.score == result.max, result.parts[0].message
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_missing_replica_cites_the_crash_that_lost_it() -> None:
+    run = FILES.run(FILES.wrong("doesnt-replace-lost-copies"), "all but two", 0)
+    crash = next(run.trace.select("crash"))
+    assert run.violation is not None
+    assert crash.seq in [fact.seq for fact in run.violation.evidence]
