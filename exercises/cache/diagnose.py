@@ -23,6 +23,10 @@ from labkit.authoring import (
 
 from .given import STORE
 
+# Seconds by which two nodes must disagree about a copy's age before a report mentions it. A smaller
+# difference is that of any young copy, whose lease is far from its end.
+MIN_AGE_DIFFERENCE = 0.01
+
 
 @dataclass(frozen=True, kw_only=True)
 class StaleRead:
@@ -82,10 +86,20 @@ def _describe(call: Call) -> str:
     return f"a read of {key} at {call.node} returned {_value_of(call)!r}"
 
 
-def _cite_arrival(past: Past, message: Envelope) -> list[Evidence]:
-    sent_at = (message.original or message).time
-    text = f"{message.receiver} receives the {message.kind} that was sent at {sent_at:.3f} s"
+def _cite_arrival(past: Past, message: Envelope, what: str) -> list[Evidence]:
+    """Cite the step in which a message arrives. `what` says what its receiver gets."""
+    text = f"{message.receiver} gets {what}"
     return [cite(step, text) for step in past.steps(message.receiver) if step.message is message]
+
+
+def _cite_copy(past: Past, stale: StaleRead, source: Envelope, remark: str = "") -> list[Evidence]:
+    """Cite the arrival of the message from which a cache has its old value."""
+    return _cite_arrival(past, source, f"{_value_of(stale.read)!r} from the store{remark}")
+
+
+def _cite_notice(past: Past, notice: Envelope) -> list[Evidence]:
+    """Cite the arrival of a message that the store sent after a write had begun."""
+    return _cite_arrival(past, notice, f"the store's {notice.kind}")
 
 
 def _sent_seq(message: Envelope) -> int:
@@ -116,10 +130,7 @@ def why_wrong(past: Past, read: Call) -> Violation | None:
     stale = _find_newer_write(read, calls)
     if stale is None or _may_be_the_newer_value(past, stale, calls):
         return None
-    text = (
-        f"{_describe(read)}, which is stale: it began at {read.time:.3f} s, after "
-        f"{_describe(stale.witness)}"
-    )
+    text = f"{_describe(read)}, which is stale: it began after {_describe(stale.witness)}"
     evidence.append(cite(stale.witness, _describe(stale.witness)))
     cause = _why_stale(past, stale) or Cause("stale")
     return cause.violation(text, [read.node, STORE], evidence)
@@ -195,7 +206,9 @@ def _why_copy_has_no_source(past: Past, read: Call) -> Cause | None:
         f"{read.node} kept {value!r} from a client's write, and never got it from the store. Is "
         "such a copy leased and invalidated like any other?"
     )
-    return Cause("kept-from-write", hint, _cite_arrival(past, sources[0]))
+    return Cause(
+        "kept-from-write", hint, _cite_arrival(past, sources[0], f"a client's write of {value!r}")
+    )
 
 
 def _why_old_reply_was_used(
@@ -203,8 +216,8 @@ def _why_old_reply_was_used(
 ) -> Cause:
     """Explain the use of `source`, one of the `arrivals` from the store, after the newer write."""
     read = stale.read
-    evidence = _cite_arrival(past, source)
     if source is stale.answer.cause and not is_hit(read):
+        evidence = _cite_copy(past, stale, source, ", sent before this read began")
         hint = (
             f"{read.node} answered on receiving a {source.kind} that the store had sent before the "
             "read began. Did a lease still cover that value?"
@@ -223,7 +236,8 @@ def _why_old_reply_was_used(
                 f"The {source.kind} with the old value reached {read.node} after the store's later "
                 f"{message.kind}. Does the cache notice that a message was overtaken?"
             )
-            return Cause("overtaken-reply", hint, [*evidence, *_cite_arrival(past, message)])
+            evidence = _cite_copy(past, stale, source, f", which sent it before the {message.kind}")
+            return Cause("overtaken-reply", hint, [*evidence, *_cite_notice(past, message)])
 
     # The confirmation of the cache's own write comes too late to serve as an invalidation.
     confirmation = stale.write.answer.cause if stale.write.answer else None
@@ -238,8 +252,9 @@ def _why_notice_had_no_effect(
 ) -> Cause:
     """Explain a stale copy at a cache that has heard from the store since the write began."""
     cache = stale.read.node
-    evidence = [*_cite_arrival(past, source), *_cite_arrival(past, notice)]
+    evidence = [*_cite_copy(past, stale, source), *_cite_notice(past, notice)]
     if _sent_seq(source) > _sent_seq(notice):
+        evidence[:1] = _cite_copy(past, stale, source, ", while the write is under way")
         hint = (
             f"The store sent the old value after its {notice.kind}, while the write was under way, "
             f"and {cache} kept it. Does the write wait for such a copy too?"
@@ -314,7 +329,9 @@ def _why_write_is_missing(past: Past, stale: StaleRead) -> Cause | None:
             f"{value!r}, as it did {old_value!r}"
         )
         request = [message for message in arrivals if message.contains(value)][-1]
-        return Cause("confirmed-but-not-saved", hint, _cite_arrival(past, request))
+        return Cause(
+            "confirmed-but-not-saved", hint, _cite_arrival(past, request, f"the write of {value!r}")
+        )
 
     boots = [
         boot
@@ -330,10 +347,12 @@ def _why_write_is_missing(past: Past, stale: StaleRead) -> Cause | None:
 def _why_value_returned(past: Past, stale: StaleRead, source: Envelope) -> Cause:
     """Explain why the store itself has sent the old value after the newer write."""
     value = _value_of(stale.read)
-    evidence = [cite(source, f"the store still sends {value!r}, in a {source.kind}")]
+    evidence = [cite(source, f"the store sends {source.receiver} the old value {value!r}")]
     arrivals = _arrivals(past, None, STORE, before=_sent_seq(source))
     requests = [message for message in arrivals if message.contains(value)]
     is_repeated = value and len(requests) > 1 and _arrival_time(requests[-1]) > stale.write.time
+    if is_repeated:
+        evidence = _cite_arrival(past, requests[-1], f"the old write of {value!r} again") + evidence
 
     steps = [step for step in past.steps(STORE) if step.first < _sent_seq(source)]
     disk_writes = [list(nested_values(step.written)) for step in steps if step.written]
@@ -346,20 +365,20 @@ def _why_value_returned(past: Past, stale: StaleRead, source: Envelope) -> Cause
                 f"The store received {value!r} more than once, and stored it again after the newer "
                 "value. How does it recognize a write that it has applied, even after a restart?"
             )
-            return Cause("applied-twice", hint, [*_cite_arrival(past, requests[-1]), *evidence])
+            return Cause("applied-twice", hint, evidence)
     if is_repeated and not disk_writes:  # without a disk, only the arrivals can be observed
         hint = (
             f"The store received {value!r} again after the newer write had begun. How does it "
             "recognize a write that it has already applied?"
         )
-        return Cause("stale-at-store", hint, [*_cite_arrival(past, requests[-1]), *evidence])
+        return Cause("stale-at-store", hint, evidence)
     return Cause("stale-at-store", "", evidence)
 
 
 def _why_copy_survived(past: Past, stale: StaleRead, source: Envelope) -> Cause:
     """Explain a write that took effect although a cache with a copy had heard nothing of it."""
     cache = stale.read.node
-    evidence = _cite_arrival(past, source)
+    evidence = _cite_copy(past, stale, source) + _cite_survival(past, stale, source)
     for boot in past.boots(STORE):
         if _sent_seq(source) < boot.seq < _end_seq(stale.witness):
             hint = (
@@ -386,13 +405,47 @@ def _why_copy_survived(past: Past, stale: StaleRead, source: Envelope) -> Cause:
             f"The store applied the write on receiving a {trigger.kind} that {cache} had sent "
             "before it got this copy. Can the store tell which copy a message is about?"
         )
-        return Cause("stale-acknowledgement", hint, [*_cite_arrival(past, trigger), *evidence])
+        return Cause(
+            "stale-acknowledgement",
+            hint,
+            [
+                *_cite_arrival(
+                    past, trigger, f"{cache}'s {trigger.kind}, which is older than that copy"
+                ),
+                *evidence,
+            ],
+        )
 
     hint = _describe_wait(past, stale, source)
     if stale.write.node == cache:
         hint += f". The write went through {cache} itself. Is its copy treated like any other?"
         return Cause("own-copy", hint, evidence)
     return Cause("copy-still-in-use", hint, evidence)
+
+
+def _cite_survival(past: Past, stale: StaleRead, source: Envelope) -> list[Evidence]:
+    """Cite the store's confirmation of a write, and the later use of a copy that has outlived it.
+
+    If the copy is older for the store than for its cache, each fact gives that age.
+    """
+    cache = stale.read.node
+    confirmation = stale.write.answer.cause if stale.write.answer else None
+    if confirmation is None or confirmation.sender != STORE or not is_hit(stale.read):
+        return []
+    sent_at = (source.original or source).time
+    if confirmation.time < sent_at or confirmation.seq > stale.answer.seq:
+        return []
+
+    confirms = "the store confirms the write"
+    answers = f"{cache} answers from its copy"
+    store_age = _elapsed(past, STORE, sent_at, confirmation.time)
+    cache_age = _elapsed(past, cache, _arrival_time(source), stale.answer.time)
+    if store_age > cache_age + MIN_AGE_DIFFERENCE:
+        confirms += f". By its clock, that copy is {store_age:.3f} s old"
+        answers += f". By its clock, the copy is {cache_age:.3f} s old"
+    elif stale.write.node != cache:
+        confirms += f", of which {cache} has not heard"
+    return [cite(confirmation, confirms), cite(stale.answer, answers)]
 
 
 def _describe_wait(past: Past, stale: StaleRead, source: Envelope) -> str:
@@ -431,12 +484,25 @@ def _describe_clocks(past: Past, cache: str, time: float) -> str:
     )
 
 
-def _clock_rate(past: Past, node: str, time: float) -> float:
-    rate = 1.0
+def _clock_at(past: Past, node: str, time: float) -> dict[str, float]:
+    """Return the offset and the rate that a node's clock had at a time."""
+    clock = {"offset": 0.0, "rate": 1.0}
     for fault in past.faults:
         if fault.kind == "clock" and fault.node == node and fault.time <= time:
-            rate = fault.data["rate"]
-    return rate
+            clock = fault.data
+    return clock
+
+
+def _clock_rate(past: Past, node: str, time: float) -> float:
+    return _clock_at(past, node, time)["rate"]
+
+
+def _elapsed(past: Past, node: str, begin: float, end: float) -> float:
+    """Return how far a node's own clock has advanced between two times."""
+    old_clock = _clock_at(past, node, begin)
+    new_clock = _clock_at(past, node, end)
+    old_reading = old_clock["offset"] + old_clock["rate"] * begin
+    return new_clock["offset"] + new_clock["rate"] * end - old_reading
 
 
 def why_slow(past: Past, write: Call, limit: float) -> Cause:
