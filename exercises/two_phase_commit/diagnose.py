@@ -51,9 +51,9 @@ def cite_first_vote(past: Past, bank: str, name: str) -> list[Evidence]:
     return [cite_vote(vote) for vote in about(name, past.sent(bank, "Vote"))[:1]]
 
 
-def cite_doubt(past: Past, bank: str, name: str) -> Evidence:
-    """Cite the step since which a bank has had a transaction in doubt."""
-    text = f"{bank} has transaction {name} in doubt"
+def cite_doubt(past: Past, bank: str, name: str, text: str = "") -> Evidence:
+    """Cite the step since which a bank has had a transaction in doubt, by default as just that."""
+    text = text or f"{bank} is in doubt about transaction {name} from here on"
     if isinstance(past.state[bank]["in_doubt"], dict):
         return past.cite(bank, "in_doubt", text, key=name)
     return past.cite(bank, "in_doubt", text, element=name)
@@ -65,7 +65,10 @@ def cite_outcome(past: Past, name: str, step: Step, *, commit: bool) -> list[Evi
     attribute = "accounts" if commit else "in_doubt"
     if step.node == COORDINATOR:
         attribute = ""
-    evidence = [cite(step, f"{step.node} {verb}s transaction {name}", attribute=attribute)]
+    text = f"{step.node} {verb}s transaction {name}"
+    if step.cause == "boot" and attribute == "in_doubt":
+        text = f"{step.node} restarts, and no longer has transaction {name} in doubt"
+    evidence = [cite(step, text, attribute=attribute)]
     origin = _decision_origin(past, name, step, commit=commit)
     if origin is not step:
         evidence.append(cite(origin, f"The decision to {verb} comes from {origin.node}"))
@@ -142,6 +145,42 @@ def _why_bank_aborted(past: Past, name: str, banks: Collection[str], abort: Step
     return Cause("aborts-after-yes", hint, first_yes)
 
 
+def _amounts_text(change: Mapping[str, int]) -> str:
+    return ", ".join(f"{account} {amount:+}" for account, amount in change.items())
+
+
+def balance_change(old: Mapping[str, int], new: Mapping[str, int]) -> dict[str, int]:
+    """Return what has been added to each account whose balance differs."""
+    differences = {account: new.get(account, 0) - old.get(account, 0) for account in {**old, **new}}
+    return {account: amount for account, amount in differences.items() if amount}
+
+
+def _cite_earlier_change(past: Past, step: Step, repeated: dict[str, int] | None) -> list[Evidence]:
+    """Cite a bank's last change of accounts before a step, if possible the one that is repeated."""
+    changes = [
+        (earlier, balance_change(earlier.before["accounts"], earlier.after["accounts"]))
+        for earlier in past.steps(step.node)
+        if earlier.seq < step.seq and earlier.before["accounts"] and not earlier.interrupted
+    ]
+    changes = [(earlier, change) for earlier, change in changes if change]
+    equal_changes = [(earlier, change) for earlier, change in changes if change == repeated]
+    return [
+        cite(
+            earlier, f"{step.node}'s accounts change: {_amounts_text(change)}", attribute="accounts"
+        )
+        for earlier, change in (equal_changes or changes)[-1:]
+    ]
+
+
+def _cite_repeated_prepare(past: Past, bank: str, name: str) -> list[Evidence]:
+    """Cite the last arrival of a transaction's Prepare at a bank, unless that is the only one."""
+    prepares = about(name, past.received(bank, "Prepare"))
+    steps = [step for step in past.steps(bank) if step.message in prepares[1:]]
+    return [
+        cite(step, f"{bank} gets the Prepare of transaction {name} again") for step in steps[-1:]
+    ]
+
+
 def unexplained(
     past: Past, step: Step, change: dict[str, int], applied: Mapping[str, dict[str, int]]
 ) -> Violation:
@@ -150,16 +189,12 @@ def unexplained(
     `applied` maps each transaction that the bank has already applied to its changes at that bank.
     """
     bank = step.node
-    amounts = ", ".join(f"{account} {amount:+}" for account, amount in change.items())
-    evidence = [cite(step, f"{bank}'s accounts change: {amounts}", attribute="accounts")]
-    for earlier_step in reversed(past.steps(bank)[:-1]):
-        accounts = earlier_step.after["accounts"]
-        if accounts != earlier_step.before["accounts"] and not earlier_step.interrupted:
-            text = f"{bank}'s accounts become {accounts}"
-            evidence.append(cite(earlier_step, text, attribute="accounts"))
-            break
-
+    amounts = _amounts_text(change)
     repeated_names = [name for name in applied if applied[name] == change]
+    verb = "change again" if repeated_names else "change"
+    evidence = [cite(step, f"{bank}'s accounts {verb}: {amounts}", attribute="accounts")]
+    evidence += _cite_earlier_change(past, step, change if repeated_names else None)
+
     if repeated_names:
         name = repeated_names[-1]
         text = f"{bank} applies transaction {name} twice ({amounts})"
@@ -173,6 +208,7 @@ def unexplained(
                 fact = f"{bank} restarts with transaction {name} in doubt"
                 evidence.append(cite(boot, fact, attribute="in_doubt"))
                 return Violation(text, [bank], hint, "torn-write", evidence=evidence)
+        evidence += _cite_repeated_prepare(past, bank, name)
         return Violation(text, [bank], diagnosis="applied-twice", evidence=evidence)
 
     if step.cause == "boot" and step.before:
@@ -188,6 +224,17 @@ def unexplained(
     return Violation(text, [bank], hint, "unexplained", evidence=evidence)
 
 
+def _cite_certainty(past: Past, bank: str, name: str) -> list[Evidence]:
+    """Cite why a bank is not in doubt about a transaction, if the given messages show it."""
+    received = about(name, past.received(bank, "Decision"))
+    for step in past.steps(bank):
+        if step.message in received:
+            return [cite(step, f"{bank} learns the decision on transaction {name}")]
+    if votes := about(name, past.sent(bank, "Vote")):
+        return [cite_vote(vote) for vote in votes[:1] if not vote["yes"]]
+    return [cite(past.boots(bank)[-1], f"{bank} starts. It never votes on transaction {name}")]
+
+
 def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> Cause:
     """Explain why a bank remains in doubt although it can reach `other`."""
     if received := about(name, past.received(bank, "Decision", since=since)):
@@ -198,10 +245,18 @@ def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> Ca
     recent_requests = [
         request for request in requests if request.receiver == other and request.time >= since
     ]
+    has_asked_other = any(request.receiver == other for request in requests)
+    remark = "" if has_asked_other else f", but never {other}"
     evidence = [
-        cite(request, f"{bank} asks {request.receiver} for the decision")
+        cite(request, f"{bank} asks {request.receiver} for the decision{remark}")
         for request in (recent_requests or requests)[-1:]
     ]
+    for decision in about(name, past.sent(kind="Decision", to=bank))[-1:]:
+        if decision.dropped:
+            text = f"{decision.sender} sends {bank} the decision, which never arrives"
+            evidence.append(cite(decision, text))
+    if other != COORDINATOR:
+        evidence += _cite_certainty(past, other, name)
     if recent_requests:
         hint = f"{bank} asks {other}, which sends no Decision. What can it say?"
         return Cause("no-answer", hint, evidence)
