@@ -131,12 +131,13 @@ def orders(past: Past, begin: float, end: float) -> list[Order]:
 
 
 def _cite_message(message: Envelope) -> Evidence:
-    text = f"{message.sender} sends {message.receiver} {message.kind}"
-    if (number := order_number(message)) is not None:
-        text += f" with the number {number}"
-    if message.dropped:
-        text += ", which is lost"
-    return cite(message, text)
+    sender = message.sender
+    number = order_number(message)
+    if number is None:
+        return cite(message, f"{sender} sends {message.kind} to {message.receiver}")
+    if message.kind == "Order":
+        return cite(message, f"{sender} sends order {number} to {message.receiver}")
+    return cite(message, f"{sender} sends {message.receiver} {message.kind} for order {number}")
 
 
 # --- safety
@@ -300,8 +301,10 @@ def _check_failures(past: Past, lossy: bool, share: float) -> Violation | None:
     )
     if lossy:
         text += " after their first attempt or reply was lost"
-    text += f"; {count} of them {FATES[cause]}"
-    example = failed_orders[causes.index(cause)]
+    text += f". {'All' if count == len(failed_orders) else count} of them {FATES[cause]}"
+    example = [order for order, fate in zip(failed_orders, causes, strict=True) if fate == cause][
+        -1
+    ]
     last_message = example.messages[-1]
     nodes = [last_message.sender, last_message.receiver]
     # Retries repeat the order's way, so only the first message of each hop is cited.
@@ -310,10 +313,11 @@ def _check_failures(past: Past, lossy: bool, share: float) -> Violation | None:
         first_of_hop.setdefault((message.sender, message.receiver), message)
     evidence = [_cite_message(message) for message in reversed(first_of_hop.values())]
     hint = HINTS.get(cause, "")
-    amount = Amount(len(failed_orders), limit, "failed orders")
-    return Violation(
-        text, nodes, hint, cause, evidence=evidence, amount=amount, at=last_message.step
-    )
+    amount = Amount.of_count([order.placed for order in failed_orders], limit, "failed orders")
+    # A report ends at the violation, and must include every failure that it counts.
+    is_last_failure = last_message.time >= failed_orders[-1].placed
+    last_step = last_message.step if is_last_failure else None
+    return Violation(text, nodes, hint, cause, evidence=evidence, amount=amount, at=last_step)
 
 
 availability.on_end(lambda past: _check_failures(past, lossy=False, share=MAX_FAILURE_SHARE))

@@ -11,12 +11,14 @@ CURVES = [
     ("rpc", "asks-without-waiting", "retries"),
     ("bully", "calls-the-roll-all-the-time", "messages"),
     ("cache", "never-caches", "copies"),
+    ("cache", "waits-for-expiry", "fresh"),
     ("failure-detector", "never-learns", "slow"),
     ("file-system", "keeps-the-files-on-the-master", "quiet"),
     ("file-system", "keeps-a-backup-in-the-masters-memory", "quiet"),
     ("file-system", "always-takes-the-same-three", "quiet"),
     ("file-system", "sends-the-data-to-all-others-itself", "quiet"),
     ("file-system", "dropped-chunks-stay-on-the-disk", "comeback"),
+    ("file-system", "keeps-four-copies", "comeback"),
     ("gossip", "sends-digests-all-the-time", "lean"),
     ("load-balancer", "all-to-the-first", "spread"),
     ("load-balancer", "knows-the-quick-servers-by-name", "spread"),
@@ -24,6 +26,7 @@ CURVES = [
     ("load-balancer", "loves-the-black-hole", "trouble"),
     ("load-balancer", "a-hash-that-is-no-hash", "sticky"),
     ("overload", "one-retry-for-every-order", "amplification"),
+    ("overload", "admits-everything", "surge"),
     ("paxos", "never-forgets-anything", "forget"),
     ("primary-backup", "real-views-and-a-store-in-the-view-service", "dies"),
     ("primary-backup", "asks-who-is-the-primary-at-every-try", "dies"),
@@ -36,11 +39,8 @@ CURVES = [
     ("two-phase-commit", "keeps-every-decision-for-ever", "cost"),
 ]
 BARS = [
-    ("cache", "waits-for-expiry", "fresh"),
-    ("file-system", "keeps-four-copies", "comeback"),
     ("gossip", "acknowledges-every-message", "frugal"),
     ("gossip", "has-no-fast-path", "fast"),
-    ("overload", "admits-everything", "surge"),
     ("paxos", "forgets-only-the-slots-that-it-accepted", "forget"),
 ]
 
