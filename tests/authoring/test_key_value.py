@@ -102,6 +102,11 @@ def test_each_anomaly_gets_its_diagnosis_and_evidence_but_no_guess(
     assert not any(fact.is_inferred for fact in violation.evidence)
 
 
+def test_two_writes_in_opposite_orders_are_named() -> None:
+    violation = verdict((A, "a "), (B, "a b "), (GET, "b a "))
+    assert "saw 'a' before 'b' in x" in violation.message
+
+
 def test_a_lab_can_explain_an_anomaly() -> None:
     violation = verdict(
         (A, "a "),
