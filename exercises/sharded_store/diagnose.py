@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from itertools import combinations
 from typing import NamedTuple
 
 from labkit.authoring import Call, Cause, Evidence, Past, Step, cite, describe_value
 from labkit.check import first_violation
 from labkit.protocols.sharded_store.invariants import one_owner, owned
+from labkit.view.director import join_names
 
 from ..shards.rules import (
     PROBE,
@@ -29,6 +31,17 @@ RIVAL_HINTS = {
     "abandoned": "and its client has stopped waiting. Which server finishes that transaction?",
     "contended": "and has no reply either. Does each hold a lock that the other one needs?",
 }
+
+
+# The commands of a write, and the first one of the read that missed it, with their transactions.
+Commands = list[tuple[Entry, Call]]
+
+
+class Account(NamedTuple):
+    """What the logs show about an anomaly."""
+
+    evidence: list[Evidence]
+    hint: str = ""
 
 
 def _cite_last_changes(past: Past, shard: int) -> list[Evidence]:
@@ -71,65 +84,57 @@ def _with_doubt_about_log(past: Past, cause: Cause) -> Cause:
 
 def anomaly(past: Past, kind: str, write: Call, read: Call, key: str) -> Cause:
     """Explain what the transaction `read` has seen of the transaction `write` at this key."""
-    story = _story(past, kind, write, read, key)
+    if not key:
+        return Cause(kind)  # A needless abort is about no key.
+    account = _account(past, kind, write, read, key)
+    in_logs = Cause(kind, account.hint, account.evidence)
     if kind not in ANOMALIES_OF_MOVES:
-        return story
+        return in_logs
 
     shard = shard_of(key)
-    with_owners = [*story.evidence, *_cite_last_changes(past, shard)]
+    with_owners = [*in_logs.evidence, *_cite_last_changes(past, shard)]
     if violation := first_violation(past.trace, [one_owner], before=past.seq):
         hint = f"According to the `owns` attribute, {violation.message} at {violation.time:.3f} s"
-        return Cause("two-owners", hint, with_owners)
+        if shard not in [fact.key for fact in violation.evidence]:
+            hint += f". {key} is in shard {shard}"
+        return Cause("two-owners", hint, with_owners if in_logs.evidence else violation.evidence)
     move = last_move(past, shard)
     if move is None or move.time <= write.time - MOVE_DURATION:
-        return _with_doubt_about_log(past, story)
+        return _with_doubt_about_log(past, in_logs)
     hint = f"Shard {shard}, which holds {key}, changed owners at {move.time:.3f} s"
     return _with_doubt_about_log(past, Cause(f"{kind}-in-move", hint, with_owners))
 
 
-def _story(past: Past, kind: str, write: Call, read: Call, key: str) -> Cause:
-    """Cite the commands that have led to an anomaly. The diagnosis is its kind."""
+def _account(past: Past, kind: str, write: Call, read: Call, key: str) -> Account:
+    """Cite the commands that have led to an anomaly."""
     entries = applied_entries(past)
     writes = first_of_each_kind(entries_for(entries, write, key))
     if not writes:
-        return Cause(kind)
+        return Account([])
     if kind == "applied-twice":
-        story = _repeated_command(entries, write, key)
-    elif kind == "aborted-write":
-        story = _write_before_abort(entries, write, key)
-    else:
-        reads = [] if read is write else first_of_each_kind(entries_for(entries, read, key))[:1]
-        commands = [*((entry, write) for entry in writes), *((entry, read) for entry in reads)]
-        story = (
-            _wrong_shard(commands, key)
-            or _old_copy(entries, commands, key)
-            or _overlapping_write(past, entries, write, key)
-            or _other_group(commands, key)
-        )
-    return Cause(kind, story.hint, story.evidence)
+        return _repeated_command(entries, write, key)
+    if kind == "aborted-write":
+        return _write_before_abort(entries, write, key)
+    reads = [] if read is write else first_of_each_kind(entries_for(entries, read, key))[:1]
+    commands = [*((entry, write) for entry in writes), *((entry, read) for entry in reads)]
+    return (
+        (_wrong_shard(commands, key) if kind == "lost" else None)
+        or _old_copy(entries, commands, key)
+        or _overlapping_write(past, entries, write, key)
+        or _other_group(commands)
+    )
 
 
-class Story(NamedTuple):
-    """What the logs show about an anomaly."""
-
-    evidence: list[Evidence]
-    hint: str = ""
-
-
-# The commands of a write, and the first one of the read that missed it, with their transactions.
-Commands = list[tuple[Entry, Call]]
-
-
-def _repeated_command(entries: list[Entry], write: Call, key: str) -> Story:
+def _repeated_command(entries: list[Entry], write: Call, key: str) -> Account:
     own_entries = [entry for entry in entries_for(entries, write, key) if not entry.is_refused]
-    copies = [entry for entry in own_entries if entry.kind == own_entries[0].kind]
-    if len(copies) == 1:
-        return Story([entry.cite(write) for entry in first_of_each_kind(own_entries)])
-    hint = "That command is in the log twice. How does `apply` recognize the second copy?"
-    return Story([copies[0].cite(write), copies[-1].cite(write, " again")], hint)
+    for first, second in combinations(own_entries, 2):
+        if first.command == second.command and first.names(key):
+            hint = "That command is applied twice. How does `apply` recognize the second copy?"
+            return Account([first.cite(write), second.cite(write, " again")], hint)
+    return Account([entry.cite(write) for entry in first_of_each_kind(own_entries)])
 
 
-def _write_before_abort(entries: list[Entry], write: Call, key: str) -> Story:
+def _write_before_abort(entries: list[Entry], write: Call, key: str) -> Account:
     """Cite the results at the key's shard, and at the last shard that the transaction reached."""
     at_key = first_of_each_kind(entries_for(entries, write, key))
     own_entries = [entry for entry in entries if entry.belongs_to(write) and not entry.is_refused]
@@ -139,22 +144,24 @@ def _write_before_abort(entries: list[Entry], write: Call, key: str) -> Story:
         outcome = f", and returns {describe_value(entry.result)}" if entry.is_answered else ""
         facts.append(entry.cite(write, outcome))
     hint = f"{key} has changed although the transaction aborted. When may a shard write?"
-    return Story(facts, hint)
+    return Account(facts, hint)
 
 
-def _wrong_shard(commands: Commands, key: str) -> Story | None:
-    """Detect a transaction whose commands name only shards in which the key is not."""
+def _wrong_shard(commands: Commands, key: str) -> Account | None:
+    """Detect a finished transaction that has sent its command for a key only to another shard."""
     shard = shard_of(key)
-    if all(entry.shard in (None, shard) for entry, _ in commands):
-        return None
-    facts = [
-        entry.cite(call, "" if entry.shard in (None, shard) else f", but {key} is in shard {shard}")
-        for entry, call in commands
-    ]
-    return Story(facts, f"No command of that transaction names shard {shard}, which holds {key}")
+    facts = []
+    hint = ""
+    for entry, call in commands:
+        if entry.shard in (None, shard) or not entry.names(key):
+            facts.append(entry.cite(call))
+        else:
+            facts.append(entry.cite(call, f", but {key} is in shard {shard}"))
+            hint = f"No command of {describe_request(call)} has reached shard {shard} so far"
+    return Account(facts, hint) if hint else None
 
 
-def _old_copy(entries: list[Entry], commands: Commands, key: str) -> Story | None:
+def _old_copy(entries: list[Entry], commands: Commands, key: str) -> Account | None:
     """Detect that a group has applied a copy of the key without the write, after that write."""
     first_entry, write = commands[0]
     word = f"{write.client}{write.request['serial']}"
@@ -166,22 +173,24 @@ def _old_copy(entries: list[Entry], commands: Commands, key: str) -> Story | Non
     ]
     if not copies:
         return None
-    return Story([cite_copy(copies[0], key, word), *(entry.cite(call) for entry, call in commands)])
+    return Account(
+        [cite_copy(copies[0], key, word), *(entry.cite(call) for entry, call in commands)]
+    )
 
 
-def _other_group(commands: Commands, key: str) -> Story:
+def _other_group(commands: Commands) -> Account:
     """Cite the commands, and point out if the read has gone to another group than the write."""
     facts = [entry.cite(call) for entry, call in commands]
     first_entry, write = commands[0]
     last_entry, read = commands[-1]
     writing_group = group_of(first_entry.step.node)
     if read is not write and group_of(last_entry.step.node) != writing_group:
-        facts[-1] = last_entry.cite(read, f". The write to {key} went to group {writing_group}")
-    return Story(facts)
+        facts[-1] = last_entry.cite(read, f", whereas the write went to group {writing_group}")
+    return Account(facts)
 
 
-def _overlapping_write(past: Past, entries: list[Entry], write: Call, key: str) -> Story | None:
-    """Detect that a shard has accepted two transactions on a key before it had ended either."""
+def _overlapping_write(past: Past, entries: list[Entry], write: Call, key: str) -> Account | None:
+    """Detect that the commands of two transactions on a key alternate in a log."""
     own_entries = first_of_each_kind(entries_for(entries, write, key))
     for rival in _last_attempts(past):
         if rival.client == write.client or key not in _keys(rival):
@@ -189,18 +198,17 @@ def _overlapping_write(past: Past, entries: list[Entry], write: Call, key: str) 
         rival_entries = first_of_each_kind(entries_for(entries, rival, key))
         if not rival_entries or not _overlap(own_entries, rival_entries):
             continue
-        commands = [(entry, write) for entry in own_entries]
-        commands += [(entry, rival) for entry in rival_entries]
-        commands.sort(key=lambda command: entries.index(command[0]))
-        facts = [entry.cite(call) for entry, call in commands]
-        (_, earlier), (entry, later) = commands[:2]
-        if later is not earlier:
-            facts[1] = entry.cite(later, f", while {earlier.client}'s is undecided there")
+        transactions = [(own_entries, write), (rival_entries, rival)]
+        transactions.sort(key=lambda transaction: entries.index(transaction[0][0]))
+        (early_entries, early), ((intruder, *late_entries), late) = transactions
+        facts = [entry.cite(early) for entry in early_entries]
+        facts.append(intruder.cite(late, f", before {early.client}'s {early_entries[-1].kind}"))
+        facts += [entry.cite(late) for entry in late_entries]
         hint = (
-            f"Shard {shard_of(key)} accepted {describe_request(write)} and "
-            f"{describe_request(rival)} at the same time, and both name {key}"
+            f"The commands of {describe_request(early)} and {describe_request(late)} alternate, "
+            f"and both transactions name {key}"
         )
-        return Story(facts, hint)
+        return Account(facts, hint)
     return None
 
 
@@ -265,18 +273,18 @@ def _blame_rivals(past: Past, call: Call) -> Cause | None:
         return None
     kinds = sorted(rivals)
     hints = [
-        f"{rivals[kind].client}'s transaction shares a key with it, {RIVAL_HINTS[kind]}"
+        f"The transaction of {rivals[kind].client} shares a key with it, {RIVAL_HINTS[kind]}"
         for kind in kinds
     ]
-    facts = _cite_waits(applied_entries(past), call, unanswered)
-    return Cause("-".join(kinds), " ".join(hints), facts)
+    waits = _follow_waits(applied_entries(past), call, unanswered)
+    return Cause("-".join(kinds), waits.hint or " ".join(hints), waits.evidence)
 
 
-def _cite_waits(entries: list[Entry], call: Call, unanswered: list[Call]) -> list[Evidence]:
-    """Follow a chain of transactions, each of which a shard refuses after it accepted the next.
+def _follow_waits(entries: list[Entry], call: Call, unanswered: list[Call]) -> Account:
+    """Follow a chain of transactions, each of which a shard refuses after it has applied the next.
 
-    The chain ends at a transaction that nobody pursues, or it closes into a deadlock. Only its last
-    links are cited, because the transactions before them merely queue behind those.
+    The chain ends at a transaction that waits for no other, or it closes into a deadlock. Its
+    middle is not cited, because those transactions merely queue.
     """
     chain = [call]
     links: list[list[Evidence]] = []
@@ -285,16 +293,23 @@ def _cite_waits(entries: list[Entry], call: Call, unanswered: list[Call]) -> lis
         links.append(facts)
         clients = [other.client for other in chain]
         if holder.client in clients:
-            cycle = links[clients.index(holder.client) :]
-            return [fact for facts in cycle for fact in facts]
+            start = clients.index(holder.client)
+            hint = (
+                f"The transactions of {join_names(clients[start:])} each need a key that another "
+                "of them has reached first. Do all transactions take their locks in the same order?"
+            )
+            return Account([fact for facts in links[start:] for fact in facts], hint)
         chain.append(holder)
     if not links:
-        return []
+        return Account([])
+
     last = chain[-1]
-    ending = (
-        [cite(last, f"{last.client} gives up, and has not retried since")] if last.ended else []
-    )
-    return [*links[-1], *ending, *links[0]]
+    hint = f"The transaction of {last.client} has reached that key first, and is not finished"
+    if not last.ended:
+        return Account([*links[-1], *links[0]], hint)
+    ending = cite(last, f"{last.client} gives up, and has not retried since")
+    hint += ". Its client has stopped waiting, so which server finishes it?"
+    return Account([*links[-1], ending, *links[0]], hint)
 
 
 def _wait_of(
@@ -314,13 +329,15 @@ def _wait_of(
         keys = sorted(key for key in _keys(call) & _keys(holder) if shard_of(key) == shard)
         if holder.client == call.client or not keys:
             continue
-        # A second kind of command would be the decision, which ends the transaction at this shard.
-        accepted = first_of_each_kind(entries_for(entries, holder, keys[0]))
-        if len(accepted) == 1 and accepted[0].shard == shard:
-            key = keys[0]
+        key = keys[0]
+        received = [entry for entry in entries_for(entries, holder, key) if entry.shard == shard]
+        applied = [entry for entry in received if not entry.is_refused]
+        # Any other command may be the decision, which ends the transaction at this shard.
+        if applied and all(entry.command == applied[0].command for entry in received):
             grant = (
-                f"Shard {shard} accepts {describe_request(holder)} on {key}. No decision follows"
+                f"Shard {shard} applies {holder.client}'s {applied[0].kind} for {key}, and gets no "
+                "other command of that transaction"
             )
             refusal = f"Shard {shard} refuses {describe_request(call)}, which needs {key} too"
-            return holder, [cite(accepted[0].step, grant), cite(at_shard[-1].step, refusal)]
+            return holder, [cite(applied[0].step, grant), cite(at_shard[-1].step, refusal)]
     return None

@@ -41,9 +41,10 @@ class Entry(NamedTuple):
         return str(self.command.get("$"))
 
     @property
-    def shard(self) -> Any:
-        """The command's field `shard`, or None if it has none."""
-        return self.command.get("shard")
+    def shard(self) -> int | None:
+        """The number in the command's field `shard`, or None if it has none."""
+        shard = self.command.get("shard")
+        return shard if isinstance(shard, int) else None
 
     @property
     def is_refused(self) -> bool:
@@ -54,6 +55,10 @@ class Entry(NamedTuple):
         """Return the key's value, if the command carries a table that has it."""
         tables = [value for value in nested_values(self.command) if isinstance(value, dict)]
         return next((table[key] for table in tables if isinstance(table.get(key), str)), None)
+
+    def names(self, key: str) -> bool:
+        """Return whether the command holds a Get, Append or Claim of a key."""
+        return any(value == key for value in nested_values(self.command))
 
     def belongs_to(self, call: Call) -> bool:
         """Return whether the command names a transaction, or holds one of its writes."""
@@ -82,20 +87,22 @@ def applied_entries(past: Past) -> list[Entry]:
     for step in past.steps():
         index = step.changed.get("index")
         group = group_of(step.node)
-        if isinstance(index, int) and index > applied[group]:
-            entries += _entries_of(step, step.after["raft.log"][applied[group] : index])
+        log = step.after.get("raft.log")
+        if isinstance(index, int) and index > applied[group] and isinstance(log, list):
+            entries += _entries_of(step, log[applied[group] : index])
             applied[group] = index
     return entries
 
 
-def _entries_of(step: Step, log_entries: list[dict[str, Any]]) -> Iterator[Entry]:
+def _entries_of(step: Step, log_entries: list[Any]) -> Iterator[Entry]:
     results = {
-        reply.request["command"]: reply["result"]
+        str(reply.request["command"]): reply["result"]
         for reply in step.sent
-        if reply.kind == "Done" and reply.request is not None
+        if reply.kind == "Done" and reply.request is not None and reply.request.kind == "Do"
     }
     for log_entry in log_entries:
-        _, _, text = str(log_entry["command"]).partition(" ")  # as `Replica.do` has joined them
+        named_command = log_entry.get("command") if isinstance(log_entry, dict) else None
+        _, _, text = str(named_command).partition(" ")  # as `Replica.do` has joined them
         try:
             command = json.loads(text)
         except ValueError:

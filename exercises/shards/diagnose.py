@@ -12,6 +12,7 @@ from labkit.authoring import (
     Evidence,
     Fields,
     Past,
+    Step,
     cite,
     cite_stall,
     id_list,
@@ -66,8 +67,8 @@ class Transfers:
         text = f"{message.sender} sends shard {self.shard} to {message.receiver}"
         return cite(message, text)
 
-    def cite_arrival(self, message: Envelope, age: str = "a") -> Evidence:
-        copy = f"{age} copy of shard {self.shard}"
+    def cite_arrival(self, message: Envelope) -> Evidence:
+        copy = f"the old copy of shard {self.shard}" if message.original else f"shard {self.shard}"
         text = f"{message.receiver} gets {copy}, which was sent at {message.time:.3f} s"
         return cite(self._arrival_steps[message], text, attribute="stores", key=self.shard)
 
@@ -105,10 +106,10 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
 
     if anomaly.kind == "applied-twice":
         retry = write_replies[-1]
-        evidence = [
-            cite(retry, f"{retry.sender} answers the retry with {short_repr(retry['answer'])}"),
-            _cite_reply(anomaly.write, write),
-        ]
+        evidence = [_cite_reply(anomaly.write, write)]
+        if retry is not write:
+            text = f"{retry.sender} answers the retry with {short_repr(retry['answer'])}"
+            evidence.insert(0, cite(retry, text))
         if write.sender == retry.sender:
             return Cause(anomaly.kind, evidence=evidence)
         hint = (
@@ -150,7 +151,7 @@ def _why_not_durable(past: Past, value: str, write: Envelope, read: Envelope) ->
     restarts = [boot for boot in past.boots(server, since=write.time) if boot.time < read.time]
     if value and restarts and not was_saved:
         hint = f"{server} replied and then restarted. Was the write on its disk before the reply?"
-        text = f"{server} restarts, and its disk lacks {short_repr(value)}"
+        text = f"{server} restarts. It had replied before {short_repr(value)} was on its disk"
         restart = cite(restarts[0], text, attribute="stores")
         return Cause("not-durable", hint, [restart])
     return None
@@ -191,7 +192,7 @@ def _wrong_copy(transfers: Transfers, write: Envelope, read: Envelope) -> Cause 
                 "How does it recognize a copy that is late, or a duplicate?"
             )
             departure = transfers.cite_departure(copy.original or copy)
-            return Cause("old-copy", hint, [transfers.cite_arrival(copy, "an old"), departure])
+            return Cause("old-copy", hint, [transfers.cite_arrival(copy), departure])
     if server != write.sender and transfers.sent and not arrivals:
         hint = (
             f"{write.sender} executed the write, and {server} replied without having "
@@ -257,15 +258,19 @@ def _cite_holding(past: Past, server: str | None, shard: int) -> list[Evidence]:
     for step in reversed(past.steps(server)):
         has_shard = _has_shard(step.after, shard)
         if has_shard != _has_shard(step.before, shard):
-            action = f"{'puts' if has_shard else 'removes'} shard {shard}"
-            action += " into its `stores`" if has_shard else " from its `stores`"
-            text = f"{step.node} {action}"
-            if step.cause == "boot":
-                text = f"{step.node} restarts {'with' if has_shard else 'without'} shard {shard}"
-            elif step.message is not None:
-                text = f"{step.node} gets {step.message.kind}, and {action}"
+            text = _describe_holding(step, shard)
             return [cite(step, text, attribute="stores", key=shard)]
     return []
+
+
+def _describe_holding(step: Step, shard: int) -> str:
+    """Say how a step has put a shard into `stores`, or removed it."""
+    has_shard = _has_shard(step.after, shard)
+    if step.cause == "boot":
+        return f"{step.node} starts {'with' if has_shard else 'without'} shard {shard}"
+    action = f"adds shard {shard} to" if has_shard else f"removes shard {shard} from"
+    trigger = f"gets {step.message.kind}, and " if step.message else ""
+    return f"{step.node} {trigger}{action} its `stores`"
 
 
 def _cite_disappearance(past: Past, shard: int) -> list[Evidence]:

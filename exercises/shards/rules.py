@@ -99,10 +99,13 @@ def last_move(past: Past, shard: int) -> Call | None:
 def cite_last_move(past: Past, shard: int) -> list[Evidence]:
     """Cite the step in which the controller last gave a shard a new owner, if it has."""
     move = last_move(past, shard)
-    if move is None or move.answer is None or move.answer.step is None:
+    if move is None or move.reply is None:
         return []
+    # If the first reply to the order was lost, then the one that arrived has changed nothing.
+    configs = past.sent(CONTROLLER, "Config")
+    announcements = [config for config in configs if config["number"] == move.reply["number"]]
     text = f"The controller gives shard {shard} to {owner(past, shard)}"
-    return [cite(move.answer.step, text)]
+    return [cite(config.step, text) for config in announcements[:1] if config.step]
 
 
 def describe_request(call: Call) -> str:
@@ -194,10 +197,11 @@ def _describe_shares(owners: dict[int, Any], pattern: str) -> str:
 
 def _cite_moves(reply: Envelope, old_config: Fields) -> Evidence:
     """Cite the shards that change their owners in a Config."""
-    new_owners = reply["owners"]
-    moves = {shard: new_owners[shard] for shard in SHARDS}
-    moves = {shard: name for shard, name in moves.items() if name != old_config["owners"][shard]}
-    return cite(reply, f"This moves the shards {_describe_shares(moves, '{shards} to {owner}')}")
+    owners = reply["owners"]
+    moves = {
+        shard: owners[shard] for shard in SHARDS if owners[shard] != old_config["owners"][shard]
+    }
+    return cite(reply, f"Shards that move: {_describe_shares(moves, '{shards} to {owner}')}")
 
 
 @configurations.on_reply(*ORDERS, "GetConfig")
@@ -624,7 +628,7 @@ def garbage_collection(settled: float) -> Rule:
 
 
 def cite_last_transfer(past: Past, server: str, shard: int) -> list[Evidence]:
-    """Cite the last message in which a server sent a shard's key to another, and its fate."""
+    """Cite the last message with a shard's key from a server to another, and what became of it."""
     transfers = [
         message
         for message in past.sent(server)
@@ -634,5 +638,5 @@ def cite_last_transfer(past: Past, server: str, shard: int) -> list[Evidence]:
     if not transfers:
         return []
     transfer = transfers[-1]
-    departure = cite(transfer, f"{server} last sends shard {shard} to {transfer.receiver}")
-    return [departure, *cite_stall(past, transfer)[:2]]
+    text = f"{server} sends {transfer.kind}, with {KEYS[shard]!r}, to {transfer.receiver}"
+    return [cite(transfer, text), *cite_stall(past, transfer)[:2]]

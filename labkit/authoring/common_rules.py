@@ -95,8 +95,13 @@ def _cite_stalled_call(past: Past, call: Call, cause: Cause) -> list[Evidence]:
     at the steps of which the cause speaks already.
     """
     waiting, *stall = cite_stall(past, call)
-    explained = {fact.seq for fact in cause.evidence}
-    return [waiting, *cause.evidence, *(fact for fact in stall if fact.seq not in explained)]
+    explained_ends = {
+        step.seq
+        for fact in cause.evidence
+        for step in past.steps(fact.node)
+        if step.first <= fact.seq <= step.seq
+    }
+    return [waiting, *cause.evidence, *(fact for fact in stall if fact.seq not in explained_ends)]
 
 
 def requests_answered(
@@ -133,7 +138,8 @@ def requests_answered(
     def no_reply_violation(past: Past, call: Call, text: str) -> Violation:
         cause = explain(past, call) or Cause("no-reply")
         evidence = _cite_stalled_call(past, call, cause)
-        return cause.violation(text, [call.client, call.node], evidence)
+        nodes = [call.client, call.node]
+        return Violation(text, nodes, cause.hint, cause.diagnosis, evidence=evidence)
 
     @rule.on_request(*kinds)
     def _start_deadline(past: Past, call: Call) -> None:

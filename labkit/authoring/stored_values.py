@@ -154,5 +154,5 @@ def _cite_change(change: _Change, key: str) -> Evidence:
     if step.message is not None:
         action = f"gets {step.message.kind}, and {action}"
     elif step.cause == "boot":
-        action = f"restarts, and {action}"
+        action = f"{'restarts' if step.before else 'boots'}, and {action}"
     return cite(step, f"{step.node} {action} {change.place}", key=key)

@@ -18,8 +18,8 @@ def facts_of(lab: str, stage: int, program: str) -> list[str]:
     [
         ("replicated-store", 2, "replies with 'eggs', although that is not committed"),
         ("replicated-store", 4, "is overwritten by the new leader"),
-        ("shards", 4, "last sends shard 0"),
-        ("shards", 6, "an old copy of shard 0"),
+        ("shards", 4, "sends Shard, with 'pears'"),
+        ("shards", 6, "the old copy of shard 0"),
         ("sharded-store", 5, "to shard 0, but juice is in shard 1"),
     ],
 )
@@ -31,9 +31,14 @@ def test_an_arrival_cites_the_step_that_its_stage_is_about(lab: str, stage: int,
 def test_a_deadlock_shows_who_holds_which_key_and_who_waits_for_it() -> None:
     program = lab_suite("sharded-store").wrong("locks-in-the-order-of-the-commands")
     facts = facts_of("sharded-store", 7, program)
-    holders = {fact.split()[3] for fact in facts if " accepts " in fact}
+    holders = {fact.split()[3] for fact in facts if " applies " in fact}
     waiters = {fact.split()[3] for fact in facts if " refuses " in fact}
     assert len(holders) >= 2 and holders == waiters, facts
+
+
+def test_a_needless_abort_is_not_explained_by_the_commands_for_some_key() -> None:
+    program = lab_suite("sharded-store").wrong("says-no-when-a-key-is-locked")
+    assert not any("applies" in fact for fact in facts_of("sharded-store", 7, program))
 
 
 def test_a_clerk_that_never_leaves_a_dead_leader_fails_the_first_stage() -> None:
