@@ -13,7 +13,7 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from labkit.check import Envelope, Fields
+from labkit.check import Envelope, Evidence, Fields, Past
 from labkit.check.runs.names import (
     Kind,
     Name,
@@ -435,6 +435,7 @@ class Scenario:
         may_time_out: str | None = None,
         hint: str = "",
         waiting: Sequence[str] = (),
+        evidence: Callable[[Past], Sequence[Evidence]] | None = None,
     ) -> Any:
         """Run until a condition holds. Pass either `expecting` or `may_time_out`.
 
@@ -447,6 +448,8 @@ class Scenario:
             hint: The hint of that violation. It must be true whenever the expectation is unmet.
             waiting: The nodes or clients whose last requests are its evidence (see `cite_stall`).
                 By default, a client without a reply, or else the nodes that have been idle longest.
+            evidence: Returns that violation's evidence in the lab's own words, in place of those
+                requests. It is called only after the timeout, and before any rule has seen the run.
 
         Returns:
             The condition's value, or None after a timeout that `may_time_out` allows.
@@ -469,7 +472,8 @@ class Scenario:
         may_have_faults_left = self.cluster.scripted and not self._has_replayed_all_faults
         if may_have_faults_left or self.departs_from_script:
             raise UnmetExpectation(None)
-        raise UnmetExpectation(timeout_violation(self.cluster, expecting, start, hint, waiting))
+        violation = timeout_violation(self.cluster, expecting, start, hint, waiting, evidence)
+        raise UnmetExpectation(violation)
 
     @property
     def activities(self) -> list[Activity]:
