@@ -472,7 +472,9 @@ class Scenario:
         may_have_faults_left = self.cluster.scripted and not self._has_replayed_all_faults
         if may_have_faults_left or self.departs_from_script:
             raise UnmetExpectation(None)
-        violation = timeout_violation(self.cluster, expecting, start, hint, waiting, evidence)
+        violation = timeout_violation(
+            self.cluster, expecting, start, hint=hint, waiting=waiting, evidence=evidence
+        )
         raise UnmetExpectation(violation)
 
     @property

@@ -26,6 +26,7 @@ from labkit.check import (
 )
 from labkit.engine.data.violation import MAX_EVIDENCE, MAX_FACT_CHARACTERS
 from labkit.explore import Experiment, Plan, Scenario, SystemModel, invariant
+from labkit.explore.scenarios.expectations import UnmetExpectation
 
 
 class Write(Message):
@@ -193,6 +194,17 @@ def test_an_amount_must_come_with_its_limit(amount):
 def test_an_amount_that_cannot_be_drawn_is_refused(arguments):
     with pytest.raises(LabkitError, match="Pass two numbers, a unit"):
         Amount(*arguments)
+
+
+def test_a_wait_that_times_out_cites_its_own_evidence():
+    def cite_boot(past):
+        return [cite(past.boots("n1")[0], "n1 is idle from here on")]
+
+    s = Scenario(Cluster(Register, size=1), "test")
+    with pytest.raises(UnmetExpectation) as raised:
+        s.wait_until(lambda: False, 0.1, expecting="n1 replies", evidence=cite_boot)
+
+    assert texts(raised.value.violation.evidence) == ["n1 is idle from here on"]
 
 
 def test_a_single_name_is_refused_where_a_list_of_names_is_expected():
