@@ -23,7 +23,7 @@ from labkit.check import (
     encoded_size,
 )
 from labkit.check.runs.names import Kind, is_of_kind
-from labkit.engine.trace.descriptions import brief
+from labkit.engine.trace.descriptions import brief, join_names
 from labkit.errors import LabkitError
 from labkit.explore.runs.properties import REQUIRED_ATTRIBUTES
 
@@ -70,11 +70,20 @@ def shows_attributes(
                 continue
             if name in step.after:
                 text = f"{step.node}'s {name} is {brief(repr(value))}"
+                fact = text
             else:
-                text = f"{step.node} has no {name}"
+                missing = [
+                    f"`{other}`"
+                    for other, other_type in types.items()
+                    if other not in step.after and not _has_type(None, other_type)
+                ]
+                attributes = "attribute" if len(missing) == 1 else "attributes"
+                text = f"{step.node} lacks the {attributes} {join_names(missing)}"
+                verb = "runs start() without setting" if step.cause == "boot" else "deletes"
+                fact = f"{step.node} {verb} `self.{name}`"
             hint = f"The checks read {names}. Set them in start"
             return Violation(
-                text, [step.node], hint, diagnosis=name, evidence=[cite(step, text, attribute=name)]
+                text, [step.node], hint, diagnosis=name, evidence=[cite(step, fact, attribute=name)]
             )
         return None
 

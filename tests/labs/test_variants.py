@@ -107,8 +107,7 @@ def test_the_untouched_stub_gets_nothing_and_is_told_why(name: str) -> None:
         "You have not written a history yet",
         "You have not written a schedule yet",
         "You have not chosen a design yet",
-        "has no log",
-        "has no discarded",
+        "lacks the attributes",
     )
     assert any(said in result.parts[0].message for said in told)
 
