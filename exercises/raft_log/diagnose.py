@@ -10,15 +10,15 @@ from typing import Any
 from labkit.authoring import (
     Cause,
     Envelope,
+    Evidence,
     Fields,
     Past,
     Step,
     cite,
     cite_stall,
-    describe_step,
     show,
 )
-from labkit.protocols.raft.invariants import cite_commit, cite_entry
+from labkit.protocols.raft.invariants import cite_commit, cite_entry, command_in_words
 
 # The key in `past.shared` under which the lab raft-snapshots keeps the latest leader's whole log.
 LEADERS_LOG = "leader's log"
@@ -122,7 +122,8 @@ def minority_commit(past: Past, step: Step, holders: list[str]) -> Cause:
                 f"It acted on {reply.sender}'s reply from term {reply['term']}, "
                 "which describes a different log"
             )
-            return Cause("stale-reply", hint)
+            text = f"{reply.sender} confirms index {reply['index']} in term {reply['term']}"
+            return Cause("stale-reply", hint, [cite(reply.original or reply, text)])
         if reply["success"] and reply["index"] < step.after["commit_index"]:
             hint = (
                 f"It acted on a reply in which {reply.sender} confirmed only index {reply['index']}"
@@ -135,12 +136,12 @@ def minority_commit(past: Past, step: Step, holders: list[str]) -> Cause:
         for arrival in past.steps(step.node)
         if arrival.message and arrival.message.kind == "Appended" and arrival.message["success"]
     }
-    arrivals = [arrival for sender, arrival in successes.items() if sender not in holders]
-    arrivals.sort(key=lambda arrival: arrival.seq, reverse=True)
     facts = [
-        cite(arrival, f"{describe_step(arrival)}, its last success. That server lacks the entry")
-        for arrival in arrivals
+        cite(arrival, f"{step.node} gets the last success from {sender}, which lacks the entry")
+        for sender, arrival in successes.items()
+        if sender not in holders
     ]
+    facts.sort(key=lambda fact: fact.seq, reverse=True)
     return Cause("minority", evidence=facts)
 
 
@@ -152,15 +153,14 @@ def has_applied(past: Past, node: str, index: int) -> bool:
 def not_applied(past: Past, node: str, index: int) -> Cause:
     """Explain why a server has not applied a committed entry."""
     command = log_of(past, node)[index - 1]["command"]
-    facts = [
-        past.cite(
-            node,
-            "commit_index",
-            f"{node}'s commit index becomes {past.state[node]['commit_index']}",
-        ),
-        *cite_commit(past, index, node),
-        *cite_entry(past, node, index),
+    commits = [
+        step
+        for step in past.steps(node, since=past.up.get(node, 0.0))
+        if step.after["commit_index"] >= index
     ]
+    text = f"{node} commits index {index}, but does not apply {command_in_words(command)}"
+    facts = [cite(step, text, attribute="applied") for step in commits[:1]]
+    facts += cite_entry(past, node, index)
     if not command:
         hint = (
             f"{show(command)} is falsy in Python, but it is a valid command. "
@@ -191,25 +191,65 @@ def stalled(past: Past, leader: str, node: str, index: int) -> Cause:
         if node in lagging_servers:
             return _not_replicated(past, leader, node)
         hint = f"The entry is committed, and {node} holds it, but its commit index is lower"
-        facts = [
-            *cite_stall(past, leader, kind="AppendEntries", to=node),
-            *cite_commit(past, index, leader),
-        ]
-        return Cause("commit-unknown", hint, facts)
+        return Cause("commit-unknown", hint, cite_unknown_commit(past, leader, node, index))
     if 2 * (len(connected_servers) - len(lagging_servers)) > len(past.nodes):
         hint = f"A majority holds the entry, and {leader} has not committed it"
-        confirmations = {
-            arrival.message.sender: arrival
-            for arrival in reversed(past.steps(leader))
-            if _confirms(arrival.message, past.state[leader]["term"], index)
-            and arrival.message is not None
-        }
-        facts = [
-            cite(arrival, f"{leader} learns that {follower} holds index {index}")
-            for follower, arrival in confirmations.items()
-        ]
+        facts = cite_confirmations(past, leader, index)
         return Cause("not-committed", hint, facts or cite_stall(past, leader))
     return _not_replicated(past, leader, lagging_servers[0])
+
+
+def cite_confirmations(past: Past, leader: str, index: int) -> list[Evidence]:
+    """Cite when a leader first learned from each follower that it holds an uncommitted index."""
+    facts: dict[str, Evidence] = {}
+    for step in past.steps(leader):
+        if step.message and _confirms(step.message, past.state[leader]["term"], index):
+            follower = step.message.sender
+            text = (
+                f"{leader} learns that {follower} holds index {index}. Its commit index is then "
+                f"{step.after['commit_index']}"
+            )
+            facts.setdefault(follower, cite(step, text, attribute="commit_index"))
+    return list(reversed(facts.values()))
+
+
+def _appends_from(past: Past, leader: str, follower: str) -> list[tuple[Step, Envelope]]:
+    """Return the steps in which a follower got a leader's AppendEntries, with the messages."""
+    return [
+        (step, message)
+        for step in past.steps(follower)
+        if (message := step.message) and (message.kind, message.sender) == ("AppendEntries", leader)
+    ]
+
+
+def cite_missing_copy(past: Past, leader: str, follower: str) -> list[Evidence]:
+    """Cite the last entries that a lagging follower has got, or else its last heartbeat."""
+    appends = _appends_from(past, leader, follower)
+    if not appends:
+        return cite_stall(past, leader, to=follower)
+    with_entries = [(step, message) for step, message in appends if message["entries"]]
+    step, message = (with_entries or appends)[-1]
+    cargo = "a heartbeat, but never any entries"
+    if with_entries:
+        cargo = f"its last entries, which follow index {message['previous_index']}"
+    length = len(step.after["log"] or [])
+    outcome = f"ends at index {length}" if length else "is empty"
+    text = f"{follower} gets {cargo}. Its log {outcome}"
+    return [cite(step, text, attribute="log")]
+
+
+def cite_unknown_commit(past: Past, leader: str, follower: str, index: int) -> list[Evidence]:
+    """Cite a leader's commit of an index, and what it last told a follower about its commits."""
+    facts = [
+        cite(
+            step,
+            f"{follower} is told the commit index {message['commit_index']}. Its own is then "
+            f"{step.after['commit_index']}",
+            attribute="commit_index",
+        )
+        for step, message in _appends_from(past, leader, follower)[-1:]
+    ]
+    return [*(facts or cite_stall(past, leader, to=follower)), *cite_commit(past, index, leader)]
 
 
 def slow_takeover(past: Past, leader: str) -> Cause:
@@ -224,7 +264,9 @@ def slow_takeover(past: Past, leader: str) -> Cause:
         "What can a leader append when no client sends a command?"
     )
     restarts = [cite(boot, f"{leader} restarts after a crash") for boot in past.boots(leader)[1:]]
-    return Cause("no-own-entry", hint, restarts[-1:])
+    no_entry = past.cite(leader, "role", f"It appends no entry in term {term}")
+    confirmations = cite_confirmations(past, leader, len(log))
+    return Cause("no-own-entry", hint, [no_entry, *confirmations[:1], *restarts[-1:]])
 
 
 def _confirms(reply: Envelope | None, term: int, index: int) -> bool:

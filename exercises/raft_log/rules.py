@@ -20,7 +20,6 @@ from labkit.authoring import (
     Rule,
     Step,
     Violation,
-    brief,
     cite,
     cite_stall,
     describe_step,
@@ -28,7 +27,12 @@ from labkit.authoring import (
     hash_key,
     show,
 )
-from labkit.protocols.raft.invariants import cite_commit, cite_entry, cite_last_write
+from labkit.protocols.raft.invariants import (
+    cite_commit,
+    cite_entry,
+    cite_last_write,
+    command_in_words,
+)
 
 from ..raft_election.checks import is_from_idle_leader
 from . import diagnose
@@ -46,7 +50,6 @@ MAX_HEARTBEAT_SIZE = 500
 # How often an idle leader may send a follower the same entries, although it has them. Their
 # acknowledgement is in flight for no longer than two heartbeats.
 MAX_REPEATS = 4
-MAX_QUOTED = 24  # how many characters of a command a finding quotes
 
 
 def describe_entry(log: list[Any], index: int) -> str:
@@ -54,17 +57,18 @@ def describe_entry(log: list[Any], index: int) -> str:
     command = log[index - 1]["command"] if 0 < index <= len(log) else None
     if command is None:
         return f"index {index}"
-    return f"{_quote(command)} (index {index})"
-
-
-def _quote(command: Any) -> str:
-    is_long_text = isinstance(command, str) and len(command) > MAX_QUOTED
-    return repr(brief(command, MAX_QUOTED)) if is_long_text else brief(show(command), MAX_QUOTED)
+    return f"{command_in_words(command)} (index {index})"
 
 
 def cite_change(step: Step, attribute: str, outcome: str) -> Evidence:
     """Cite a step with what began it, and with what came of it for an attribute."""
-    return cite(step, f"{describe_step(step)}, and {outcome}", attribute=attribute)
+    if step.message is not None:
+        trigger = f"{step.node} gets {step.message.sender}'s {step.message.kind}"
+    elif step.cause == "boot" and step.time > 0:
+        trigger = f"{step.node} restarts"
+    else:
+        trigger = describe_step(step)
+    return cite(step, f"{trigger}, and {outcome}", attribute=attribute)
 
 
 def last_term(log: list[Any]) -> int:
@@ -264,7 +268,15 @@ def _votes_for_outdated_log(past: Past, step: Step) -> Violation | None:
         f"in term {request['last_term']}. "
         f"Its own log ends at index {len(log)} in term {last_term(log)}"
     )
-    evidence = [cite_change(step, "log", "votes for it"), *cite_entry(past, step.node, len(log))]
+    candidacy = (
+        f"{request.sender} asks for votes. Its log ends at index {request['last_index']} in term "
+        f"{request['last_term']}"
+    )
+    evidence = [
+        cite(step, f"{step.node} votes for {request.sender}, whose log is behind", attribute="log"),
+        cite(request.original or request, candidacy),
+        *cite_entry(past, step.node, len(log)),
+    ]
     if discarded_count := step.before.get("discarded"):
         hint = ""
         fact = f"{step.node} discards its log up to index {discarded_count}"
@@ -343,8 +355,8 @@ def _acknowledged_entry_lost(past: Past, step: Step) -> Violation | None:
     reply = memory.replies[node]
     evidence = [
         cite_change(step, "log", f"its entry {index} is gone"),
-        cite(reply, f"{node} acknowledges the log up to index {reply['index']}"),
         *cite_entry(past, node, index, at=reply.step),
+        cite(reply, f"{node} acknowledges the log up to index {reply['index']}"),
     ]
     if step.cause == "boot":
         evidence += cite_last_write(past, node, before=step)
@@ -450,9 +462,12 @@ def _wrong_commit_index(past: Past, step: Step) -> Violation | None:
 
 
 def _cite_new_commit_index(step: Step) -> Evidence:
-    return cite_change(
-        step, "commit_index", f"its commit index is then {step.after['commit_index']}"
-    )
+    outcome = f"its commit index is then {step.after['commit_index']}"
+    reply = step.message
+    if reply is not None and reply.kind == "Appended" and reply["term"] != step.after["term"]:
+        text = f"{step.node} gets {reply.sender}'s reply of term {reply['term']}, and {outcome}"
+        return cite(step, text, attribute="commit_index")
+    return cite_change(step, "commit_index", outcome)
 
 
 def _may_be_first_to_commit(past: Past, step: Step, entries: list[Any]) -> bool:
@@ -601,7 +616,7 @@ def _wrong_index_in_reply(past: Past, call: Any) -> Violation | None:
     if index is None or step.interrupted:
         return None
 
-    fact = f"{step.node} replied that {brief(show(command), MAX_QUOTED)} has index {index}"
+    fact = f"{step.node} replied that {command_in_words(command)} has index {index}"
     role = step.after["role"]
     if role != "leader":
         hint = "Only a leader accepts commands. Other servers return None"
@@ -750,17 +765,22 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
     )
     rejections = [sent for sent in past.sent(follower, "Appended", leader) if not sent["success"]]
     requests = [rejection.cause for rejection in rejections[-MAX_REJECTIONS:] if rejection.cause]
+    # The last two show how far the leader goes back after a rejection.
     evidence = [
         cite(
             rejection.step,
-            f"{describe_step(rejection.step)}, and replies {describe_value(rejection.message)}",
+            f"{follower} rejects entries after index {request.fields.get('previous_index')}",
         )
-        for rejection in reversed(rejections[-2:])
-        if rejection.step is not None
+        for rejection in (rejections[-1], rejections[-2], rejections[-rejection_count])
+        if rejection.step is not None and (request := rejection.cause)
     ]
     # What the leader made of a rejection decides what it tries next.
-    arrivals = [step for step in past.steps(leader) if step.message in rejections]
-    evidence += [cite(arrival, describe_step(arrival)) for arrival in arrivals[-1:]]
+    arrivals = [
+        cite(step, f"{leader} gets a rejection with the index {rejection['index']}")
+        for step in past.steps(leader)
+        if (rejection := step.message) and rejection in rejections
+    ]
+    evidence += arrivals[-1:]
     positions = {hash_key(request.fields.get("previous_index")) for request in requests}
     hint = ""
     if 2 * len(positions) > len(requests):

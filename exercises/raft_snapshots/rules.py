@@ -7,7 +7,7 @@ chat, which shows the `count` of its messages and the last ten as `applied`.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from labkit.authoring import (
@@ -21,10 +21,9 @@ from labkit.authoring import (
     Step,
     Violation,
     cite,
-    describe_value,
     hash_key,
 )
-from labkit.protocols.raft.invariants import cite_entry, cite_last_write
+from labkit.protocols.raft.invariants import cite_entry, cite_last_write, command_in_words
 
 from ..raft_log.diagnose import LEADERS_LOG, whole_log
 from ..raft_log.rules import cite_change, describe_entry, entry_at, last_term
@@ -69,7 +68,7 @@ def _cite_snapshot_origin(past: Past, step: Step) -> list[Evidence]:
         )
         return [sent, *_cite_compaction(past, snapshot.sender, snapshot.seq)]
     if step.cause == "boot":
-        return [*cite_last_write(past, node, before=step), *_cite_compaction(past, node, step.seq)]
+        return [*_cite_compaction(past, node, step.seq), *cite_last_write(past, node, before=step)]
     return _cite_compaction(past, node, step.first)
 
 
@@ -86,10 +85,15 @@ def _cite_compaction(past: Past, node: str, before_seq: int) -> list[Evidence]:
     ]
 
 
-def _wrong_log(past: Past, step: Step, text: str, cause: Cause) -> Violation:
-    """Return the violation for a step that has left a server with the wrong log."""
+def _wrong_log(past: Past, step: Step, text: str, cause: Cause, outcome: str = "") -> Violation:
+    """Return the violation for a step that has left a server with the wrong log.
+
+    The `outcome` says what is wrong after the step. By default, it describes the whole log.
+    """
     first_index = step.after["discarded"] + 1
-    outcome = f"its log then has {len(step.after['log'])} entries, from index {first_index}"
+    outcome = (
+        outcome or f"its log then has {len(step.after['log'])} entries, from index {first_index}"
+    )
     evidence = [cite_change(step, "log", outcome), *_cite_snapshot_origin(past, step)]
     return cause.violation(text, [step.node], evidence)
 
@@ -158,12 +162,19 @@ def _moved_entry(past: Past, step: Step, leaders_log: list[Any]) -> Violation | 
         if not is_recognizable or entry in (entry_at(old_log, index), entry_at(leaders_log, index)):
             continue
 
-        text = (
-            f"{node} has discarded {discarded_count} entries, so it now has "
-            f"{describe_entry(new_log, index)}. That entry had index {old_log.index(entry) + 1}"
-        )
+        command = command_in_words(entry["command"])
+        old_index = old_log.index(entry) + 1
+        text = f"{node}'s entry {command} has moved from index {old_index} to index {index}"
+        if step.cause == "boot":
+            text += " in a restart"
         hint = f"The first entry of `log` must be the one with index {discarded_count + 1}"
-        return _wrong_log(past, step, text, Cause("moved", hint))
+        # The log's picture should show the entry where it is now.
+        origin = [
+            replace(fact, key=index - 1 - discarded_count)
+            for fact in cite_entry(past, node, old_index, at=past.steps(node)[-2])
+        ]
+        outcome = f"has {command} at index {index}, because `discarded` is {discarded_count}"
+        return _wrong_log(past, step, text, Cause("moved", hint, origin), outcome)
     return None
 
 
@@ -193,7 +204,8 @@ def _wrong_suffix(past: Past, step: Step, leaders_log: list[Any]) -> Violation |
         )
         hint = "Keep the entries after a snapshot: a leader may rely on them"
         origin = cite_entry(past, node, first_dropped_index)
-        return _wrong_log(past, step, text, Cause("drops-suffix", hint, origin))
+        outcome = f"drops its entry {first_dropped_index} too"
+        return _wrong_log(past, step, text, Cause("drops-suffix", hint, origin), outcome)
 
     has_conflict = entry_at(old_log, discarded_count) != entry_at(leaders_log, discarded_count)
     suffix = new_log[discarded_count:]
@@ -281,6 +293,23 @@ def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement 
     return None
 
 
+def _describe_position(message: Envelope) -> str:
+    """Say which place in its sender's log a message is about."""
+    sending = f"{message.sender} sends {message.receiver} {message.kind}"
+    if message.kind == "AppendEntries":
+        return f"{sending} with the previous index {message['previous_index']}"
+    return f"{sending} with the last index {message['last_index']} of term {message['last_term']}"
+
+
+def _cite_rejection(step: Step) -> list[Evidence]:
+    """Cite the follower's rejection that a leader handles in this step, if it handles one."""
+    reply = step.message
+    if reply is None or reply.kind != "Appended" or reply["success"]:
+        return []
+    text = f"{reply.sender} asks for the entries after index {reply['index']}"
+    return [cite(reply.original or reply, text)]
+
+
 @true_positions.on_send("RequestVote", "AppendEntries", "InstallSnapshot")
 def _misstates_log(past: Past, message: Envelope) -> Violation | None:
     step = message.step
@@ -294,7 +323,8 @@ def _misstates_log(past: Past, message: Envelope) -> Violation | None:
         return None
     text = f"{message.sender}'s {message.kind} to {message.receiver} {misstatement.text}"
     evidence = [
-        cite(step, f"{step.node} sends {describe_value(message.message)}", attribute="log"),
+        cite(message, _describe_position(message), attribute="log"),
+        *_cite_rejection(step),
         *_cite_compaction(past, step.node, step.seq),
     ]
     if step.after["discarded"]:
@@ -422,7 +452,8 @@ def _log_too_long(past: Past, step: Step) -> Violation | None:
         f"but still holds the last {applied_in_log} of those entries"
     )
     evidence = [
-        cite_change(step, "log", f"applies index {last_applied}"),
+        cite(step, f"{step.node} applies index {last_applied}", attribute="log"),
+        cite(step, f"Its log still begins at index {step.after['discarded'] + 1}"),
         *_cite_compaction(past, step.node, step.seq),
     ]
     history = [

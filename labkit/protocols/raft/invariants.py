@@ -43,6 +43,7 @@ from labkit.protocols.raft.diagnose import (
 # Seconds after which every connected server has heard from a new leader. Until then, an election
 # timer that was set earlier may still expire.
 SETTLING_TIME = 0.5
+MAX_QUOTED = 24  # a command of more characters is abbreviated in a finding
 
 # --- Elections
 
@@ -206,8 +207,25 @@ def _lacks_majority(past: Past, step: Step, group: Sequence[str]) -> Violation |
         text += f"only {len(voters)} of {len(group)} votes ({', '.join(voters)})"
     else:
         text += "no vote of that term, not even its own"
-    votes = [cite(arrival, describe_step(arrival)) for arrival in _vote_arrivals(past, node, term)]
-    return cause.violation(text, [node], [_cite_victory(step), *cause.evidence, *votes])
+    evidence = [_cite_victory(step), *cause.evidence, *_cite_votes(past, step)]
+    return Violation(text, [node], cause.hint, cause.diagnosis, evidence=evidence)
+
+
+def _cite_votes(past: Past, victory: Step) -> list[Evidence]:
+    """Cite the votes that a server had received when it won."""
+    node = victory.node
+    term = victory.after["term"]
+    facts = []
+    if not any(_is_of_term(sent, "RequestVote", term) for sent in past.sent(node)):
+        facts.append(cite(victory, "It has asked nobody for a vote in that term"))
+    voters = set()
+    for arrival in _vote_arrivals(past, node, term):
+        assert arrival.message is not None
+        voter = arrival.message.sender
+        again = " once more" if voter in voters else ""
+        facts.append(cite(arrival, f"{node} gets {voter}'s vote{again}"))
+        voters.add(voter)
+    return facts
 
 
 terms_only_grow = Rule("Monotonic terms", "A server's term never decreases, even across a crash.")
@@ -227,7 +245,8 @@ def _term_decreases(past: Past, step: Step) -> Violation | None:
 
     text = f"{node} went back from term {previous_term} to term {term}"
     steps_in_term = [own for own in past.steps(node) if own.after["term"] == previous_term]
-    evidence = [cite(step, f"{describe_step(step)}, and is then in term {term}", attribute="term")]
+    action = f"{node} restarts" if step.cause == "boot" else describe_step(step)
+    evidence = [cite(step, f"{action}, and is then in term {term}", attribute="term")]
     evidence += [cite(own, f"{node} enters term {previous_term}") for own in steps_in_term[:1]]
     if step.cause != "boot":
         return Violation(text, [node], diagnosis="decreased", evidence=evidence)
@@ -349,6 +368,13 @@ def leader_of(cluster: Cluster) -> str | None:
 # --- The log
 
 
+def command_in_words(command: Any) -> str:
+    """Quote a command. The beginning of a long text is enough to recognize it."""
+    if isinstance(command, str) and len(command) > MAX_QUOTED:
+        return f"'{command[: MAX_QUOTED // 3]}…'"
+    return brief(show(command), MAX_QUOTED)
+
+
 def entry_in_words(entry: Any) -> str:
     """Describe a log entry, as in "put(x, 1) of term 3"."""
     entry = plain(entry)
@@ -365,7 +391,7 @@ def entry_in_words(entry: Any) -> str:
         ]
         description = f"{str(command.get('$', 'command')).lower()}({', '.join(arguments)})"
     else:
-        description = brief(show(command), 24)
+        description = command_in_words(command)
     return f"{description} of term {entry.get('term')}"
 
 
