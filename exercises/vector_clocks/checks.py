@@ -202,22 +202,29 @@ def in_step(s: Scenario) -> None:
 
 
 def questions(s: Scenario) -> None:
-    """Members compare timestamps, without any chat."""
+    """Members compare timestamps, without any chat. The first pair can be compared at a glance."""
+    first, second, *_ = s.nodes()
+    zeros = dict.fromkeys(s.nodes(), 0)
+    s.call(s.idle_client(), first, "Compare", one=zeros | {first: 1}, other=zeros | {second: 2})
     ask_comparisons(s, count=16)
 
 
 def overtaking(s: Scenario) -> None:
     """Messages overtake each other, and one link is much slower than the rest.
 
-    Then a question is held back, or in one run of four a text with many successors.
+    A question is also held back, or in one run of four a text with many successors. The first run
+    begins with the question, so that a learner can follow its failure in a picture.
     """
+    begins_with_question = s.draw(begins_with_question=(True, False, False, False))
+    if begins_with_question:
+        late_question(s)
     s.cluster.link(latency=(0.005, s.random.choice([0.1, 0.4])), clients=False)
     sender, receiver = s.others()[:2]
     s.cluster.link(sender, receiver, one_way=True, latency=(0.4, 0.8))
     finish(s, start_typists(s))
     if s.draw(has_backlog=(False, False, False, True)):
         long_backlog(s, copy=False)
-    else:
+    elif not begins_with_question:
         late_question(s)
 
 

@@ -58,10 +58,18 @@ def _causes(past: Past, line: Line) -> list[Line]:
     return lines[: lines.index(line)] if line in lines else []
 
 
-def _cite_shown(past: Past, node: str, line: Line) -> list[Evidence]:
+def _describe_stamp(stamp: Any) -> str:
+    """Write a timestamp as in "{n1: 2, n2: 0}", with its entries in their own order."""
+    if not isinstance(stamp, dict):
+        return brief(repr(stamp))
+    return "{" + ", ".join(f"{id}: {count!r}" for id, count in stamp.items()) + "}"
+
+
+def _cite_shown(past: Past, node: str, line: Line, sequel: str = "") -> list[Evidence]:
     """Cite each step in which a member added a message to its screen."""
+    whose = "its own" if line.author == node else f"{line.author}'s"
     return [
-        cite(step, f"{node} shows {line.author}'s {line.text!r}", attribute="shown")
+        cite(step, f"{node} shows {whose} {line.text!r}{sequel}", attribute="shown")
         for step in past.steps(node)
         if "shown" in step.changed and line in _added_lines(step)
     ]
@@ -70,7 +78,7 @@ def _cite_shown(past: Past, node: str, line: Line) -> list[Evidence]:
 def _cite_arrivals(past: Past, node: str, text: str) -> list[Evidence]:
     """Cite the first two steps in which a member received a text from another member."""
     return [
-        cite(step, f"{node} receives {text!r} with the timestamp {step.message['vt']}")
+        cite(step, f"{node} receives {text!r}, stamped {_describe_stamp(step.message['vt'])}")
         for step in past.steps(node)
         if step.message and step.message.sender in past.nodes and step.message["text"] == text
     ][:2]
@@ -164,9 +172,11 @@ def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Violation | None:
     entry = entries.get(id, 0)
     # The entry may have gone wrong at the last message that it counts, or at the last of all.
     counted_lines = [cause for cause in _causes(past, line) if cause.author == id]
-    evidence = _cite_shown(past, author, line)
+    mistake = f", stamped with {id}: {entry!r} instead of {id}: {expected[id]}"
+    evidence = _cite_shown(past, author, line, mistake)
     if counted_lines:
-        evidence += _cite_shown(past, author, counted_lines[-1])
+        count = f", which is message {len(counted_lines)} from {id}"
+        evidence += _cite_shown(past, author, counted_lines[-1], count)
 
     hint = ""
     if not isinstance(entry, int) or not isinstance(stamp, dict):
@@ -192,7 +202,10 @@ def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Violation | None:
     for previous_line in _causes(past, line)[-1:]:
         if previous_line not in counted_lines:
             evidence += _cite_shown(past, author, previous_line)
-    fact = f"{author}'s message {text!r} carries {stamp}, but should carry {expected}"
+    fact = (
+        f"{author}'s message {text!r} has the timestamp {_describe_stamp(stamp)}, but its entry "
+        f"{id} should be {expected[id]}"
+    )
     return Violation(fact, [author], hint, diagnosis, evidence=evidence)
 
 
@@ -238,6 +251,17 @@ def _relation(first: dict[str, int], second: dict[str, int]) -> str:
     return "equal"
 
 
+def _contrast(first: dict[str, int], second: dict[str, int]) -> str:
+    """Name an entry in which the first timestamp is larger, and one in which it is smaller."""
+    larger = [f"larger in entry {id}" for id in first if first[id] > second[id]]
+    smaller = [f"smaller in entry {id}" for id in first if first[id] < second[id]]
+    if not larger and not smaller:
+        return "all entries are equal"
+    return (
+        f"the first is {(larger or ['never larger'])[0]}, and {(smaller or ['never smaller'])[0]}"
+    )
+
+
 def _wrong_comparison(call: Call) -> Violation | None:
     first = call.request["one"]
     second = call.request["other"]
@@ -245,12 +269,13 @@ def _wrong_comparison(call: Call) -> Violation | None:
     answer = call.reply["relation"] if call.reply else None
     if answer == expected:
         return None
-    text = (
-        f"{call.node} compared {first} with {second} "
-        f"and returned {answer!r} instead of {expected!r}"
-    )
-    fact = f"{call.client} asks {call.node} to compare {first} with {second}"
-    evidence = [cite(call, fact, at_request=True)]
+    stamps = f"{_describe_stamp(first)} with {_describe_stamp(second)}"
+    text = f"{call.node} compared {stamps}, and returned {answer!r} instead of {expected!r}"
+    evidence = [cite(call, f"{call.client} asks {call.node} to compare {stamps}", at_request=True)]
+    if call.reply:
+        evidence.append(
+            cite(call, f"{call.node} answers {answer!r}, but {_contrast(first, second)}")
+        )
     hint = RELATION_HINTS[expected]
     return Violation(text, [call.node], hint, diagnosis=expected, evidence=evidence, at=call)
 
@@ -281,7 +306,7 @@ def _shown_too_early(past: Past, step: Step) -> Violation | None:
         nodes = [step.node, line.author]
         fact = f"{step.node} shows {line.text!r} before {cause.text!r}, which {line.author} had"
         evidence = [
-            *_cite_shown(past, step.node, line),
+            *_cite_shown(past, step.node, line, f", without {cause.text!r} above it"),
             *_cite_shown(past, line.author, line),
             *_cite_shown(past, line.author, cause),
             *_cite_arrivals(past, step.node, cause.text)[:1],
