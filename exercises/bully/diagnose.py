@@ -17,6 +17,18 @@ def _cite_last(messages: list[Envelope]) -> list[Evidence]:
     ]
 
 
+def _cite_arrival(past: Past, message: Envelope, outcome: str = "") -> list[Evidence]:
+    """Cite the step in which a message arrived. The `outcome` continues the sentence."""
+    text = f"{message.receiver} gets {message.sender}'s {message.kind}{outcome}"
+    return [cite(step, text) for step in past.steps(message.receiver) if step.message is message]
+
+
+def _cite_crash(past: Past, node: str, text: str) -> list[Evidence]:
+    """Cite a node's last crash."""
+    crashes = [fault for fault in past.faults if fault.kind == "crash" and fault.node == node]
+    return [cite(crash, text) for crash in crashes[-1:]]
+
+
 def why_usurped(past: Past, node: str, other: str, elections: list[Envelope]) -> Cause:
     """Explain why a node declared itself the leader while the higher node `other` was up.
 
@@ -82,14 +94,19 @@ def why_not_following(past: Past, node: str, highest: str) -> Cause:
 
 def _why_follows_crashed(past: Past, node: str, leader: str) -> Cause:
     crash_text = f"{leader} crashed at {past.crashed[leader]:.3f} s"
-    evidence = _cite_last(past.sent(node, to=leader))
-    if not past.sent(node, to=leader, since=past.crashed[leader]):
+    probes = past.sent(node, to=leader, since=past.crashed[leader])
+    if not probes:
+        evidence = _cite_crash(
+            past, leader, f"{leader} crashes. From here on, {node} sends it nothing"
+        )
         hint = f"{crash_text}, and {node} has sent it nothing since. How would it notice the crash?"
         return Cause("never-probes", hint, evidence)
     hint = (
         f"{crash_text}, and has not replied to {node} since. What must a node do when no Pong "
         "arrives?"
     )
+    text = f"{node} sends {leader} {probes[0].kind}, which cannot be answered"
+    evidence = [cite(probes[0], text), *_cite_crash(past, leader, f"{leader} crashes")]
     return Cause("ignores-silence", hint, evidence)
 
 
@@ -105,12 +122,17 @@ def _why_follows_lower(past: Past, node: str, leader: str, highest: str) -> Caus
         return Cause("keeps-lower", evidence=_cite_last(announcements))
 
     fact = f"{leader}'s Coordinator arrived after {highest}'s"
-    evidence = _cite_last(later_announcements) + _cite_last(announcements)
+    evidence = [
+        cite(later_announcements[-1], f"{leader} announces that it leads"),
+        cite(announcements[-1], f"{highest} announces that it leads"),
+        *_cite_arrival(past, announcements[-1], " first"),
+    ]
     has_stepped_down = past.state[leader]["leader"] != leader
     pongs = past.received(node, "Pong", leader, since=past.now - RECENT_SECONDS)
     if has_stepped_down and pongs:
         hint = f"{fact}. {leader} is no longer the leader, but it still sends Pongs"
-        return Cause("stale-leader", hint, _cite_last(pongs) + evidence)
+        pong = cite(pongs[-1], f"{leader} no longer leads, but still sends {node} a Pong")
+        return Cause("stale-leader", hint, [pong, *evidence])
     return Cause("stale-coordinator", f"{fact}. How can {node} find that out?", evidence)
 
 
@@ -123,7 +145,12 @@ def _why_leaderless(past: Past, node: str, highest: str) -> Cause:
             f"{answers[-1].sender} answered it and then crashed. How long does a node wait for the "
             "Coordinator after an Answer, and what does it do then?"
         )
-        return Cause("waits-forever", hint, _cite_last(answers))
+        answerer = answers[-1].sender
+        evidence = [
+            *_cite_arrival(past, answers[-1], ", and sends no Election after that"),
+            *_cite_crash(past, answerer, f"{answerer} crashes after its Answer"),
+        ]
+        return Cause("waits-forever", hint, evidence)
     if node == highest:
         if not elections and len(past.boots(node)) > 1:
             hint = "It has not won since it restarted. Does it hold an election at every boot?"

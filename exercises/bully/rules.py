@@ -116,7 +116,10 @@ def _check_higher_node(past: Past, winner: str, higher: str) -> Violation | None
     if elections:
         evidence.append(cite(elections[-1], f"{winner} sends {higher} an Election"))
     else:
-        evidence.append(cite(past.boots(higher)[-1], f"{higher} boots"))
+        evidence.append(past.cite(winner, "leader", f"It has not asked {higher} in this election"))
+        evidence.append(
+            cite(past.boots(higher)[-1], f"the higher node {higher} is up from here on")
+        )
     return cause.violation(text, [winner, higher], evidence)
 
 

@@ -170,13 +170,13 @@ def elements(read: Call) -> list[int]:
 def cite_read(read: Call, element: int) -> Evidence:
     """Cite whether a read has returned an element."""
     outcome = "returns" if element in elements(read) else "lacks"
-    return cite(read, f"{read.client}'s Read at {read.node} {outcome} {element}", key=element)
+    return cite(read, f"a read at {read.node} {outcome} the element {element}", key=element)
 
 
 def cite_request(update: Update) -> Evidence:
     """Cite the request for an update."""
     call = update.call
-    text = f"{call.client} sends {call.node} {call.kind}({update.element})"
+    text = f"{call.client} asks {call.node} to {call.kind.lower()} the element {update.element}"
     return cite(call, text, at_request=True)
 
 
@@ -187,10 +187,7 @@ def cite_arrival(past: Past, knowledge: Knowledge, update: Update, node: str) ->
     for step in past.steps(node, update.call.time):
         message = step.message
         if message is not None and _may_carry(knowledge, message, update):
-            text = (
-                f"{node} receives {message.sender}'s {message.kind}, which was sent after {update} "
-                f"and mentions {update.element}"
-            )
+            text = f"{node} gets {message.sender}'s {message.kind}, which mentions {update.element}"
             return [cite(step, text)]
     return []
 
@@ -210,7 +207,10 @@ def cite_shown(past: Past, read: Call, element: int) -> list[Evidence]:
                 continue
             is_change = (element in new_value) != (element in old_value)
             if is_change and (element in new_value) == is_returned:
-                text = f"{read.node}'s `{name}` {'gains' if is_returned else 'loses'} {element}"
+                change = f"puts {element} into" if is_returned else f"no longer has {element} in"
+                text = f"{read.node} {change} `{name}`"
+                if step.message is not None and step.message.sender in past.nodes:
+                    text += f", on receiving {step.message.sender}'s {step.message.kind}"
                 return [cite(step, text, attribute=name, key=element)]
     return []
 
@@ -288,7 +288,9 @@ def why_behind(past: Past, knowledge: Knowledge, node: str, update: Update) -> C
         if message.dropped and _may_carry(knowledge, message, update)
     ]
     if not lost_messages:
-        return Cause("not-spread")
+        text = f"from here on, no message that mentions {update.element} reaches {node}"
+        replies = [update.call.answer] if update.call.answer else []
+        return Cause("not-spread", evidence=[cite(reply, text) for reply in replies])
     last_message = lost_messages[-1]
     hint = (
         f"Replicas that may know of that update have mentioned {update.element} to {node}, but no "

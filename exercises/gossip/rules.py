@@ -167,9 +167,11 @@ def _check_lost_element(past: Past, read: Call) -> Violation | None:
     if add is None:
         return None
     cause = why_lost(past, knowledge, read, add)
-    text = (
-        f"{read.node} has seen {add}, which no remove has observed, but its read lacks the element"
-    )
+    text = f"{read.node} has lost the element {add.element}, although "
+    if knowledge.removes[add.element]:
+        text += f"it has seen {add}, which no remove has observed"
+    else:
+        text += "nobody has removed it"
     evidence = _wrong_read(past, read, [add], cause)
     return Violation(text, [read.node], cause.hint, cause.diagnosis, evidence=evidence)
 
@@ -187,7 +189,7 @@ def _check_surplus_element(past: Past, read: Call) -> Violation | None:
         return Violation(text, [read.node], diagnosis="invented", evidence=evidence)
     cause = why_present(past, knowledge, read, element)
     remove = knowledge.visible_to(read, knowledge.removes[element])[-1]
-    text = f"{read.node} returns {element} after {remove}, without a new add"
+    text = f"{read.node} returns the element {element} after {remove}, without a new add"
     evidence = _wrong_read(past, read, [remove, adds[-1]], cause)
     return Violation(text, [read.node], cause.hint, cause.diagnosis, evidence=evidence)
 
@@ -227,7 +229,9 @@ def _check_up_to_date(past: Past, read: Call, certain: Certain) -> Violation | N
         if knowledge.removes[update.element]:
             text += f"lacks {update.element}, although no remove has observed {update}"
         else:
-            text += f"still lacks the element of {update}"
+            text += (
+                f"still lacks the element {update.element}, which was added at {update.call.node}"
+            )
         opposites = knowledge.visible_to(read, knowledge.removes[update.element])
         # After a remove, the add may as well have been cancelled as not have arrived.
         cause = (
@@ -318,21 +322,27 @@ def _median_and_longest_delay(past: Past) -> tuple[Delay, Delay]:
     return sorted_delays[len(sorted_delays) // 2], sorted_delays[-1]
 
 
-def _messages_per_operation(past: Past) -> float:
-    """Return the messages per operation after the warm-up, or in all if the load was aborted."""
+def _counted_load(past: Past) -> tuple[list[Envelope], int]:
+    """Return the messages between replicas under load, and the number of operations.
+
+    The warm-up is left out, unless the load was aborted.
+    """
     start = past.calls[0].time
     end = start + LOAD_SECONDS
     since = start + WARM_UP if past.now >= end else start
     sent = past.sent(since=since)
-    message_count = sum(message.receiver in past.nodes and message.time < end for message in sent)
+    messages = [
+        message for message in sent if message.receiver in past.nodes and message.time < end
+    ]
     operation_count = sum(call.time >= since for call in _load_calls(past))
-    return message_count / operation_count
+    return messages, operation_count
 
 
 def cost(past: Past) -> Cost:
     """Measure the load with which a run begins."""
     median, longest = _median_and_longest_delay(past)
-    return Cost(_messages_per_operation(past), median.seconds, longest.seconds)
+    messages, operation_count = _counted_load(past)
+    return Cost(len(messages) / operation_count, median.seconds, longest.seconds)
 
 
 def efficiency(target: Cost) -> Rule:
@@ -345,25 +355,24 @@ def efficiency(target: Cost) -> Rule:
 
     @rule.on_end
     def check_cost(past: Past) -> Violation | None:
-        messages = _messages_per_operation(past)
-        if messages >= target.messages:
+        messages, operation_count = _counted_load(past)
+        limit = target.messages * operation_count
+        if len(messages) >= limit:
             text = (
-                f"the replicas send {messages:.1f} messages per operation; the target is under "
+                f"the replicas send {len(messages):,} messages for {operation_count} operations, "
+                f"or {len(messages) / operation_count:.1f} per operation; the target is under "
                 f"{target.messages:g}"
             )
-            last_call = _load_calls(past)[-1]
-            evidence = cite_traffic(
-                message
-                for message in past.sent()
-                if message.receiver in past.nodes and message.time <= last_call.time
-            )
-            amount = Amount(round(messages, 1), target.messages, "messages per operation")
             return Violation(
-                text, diagnosis="messages", evidence=evidence, amount=amount, at=last_call
+                text,
+                diagnosis="messages",
+                evidence=cite_traffic(messages),
+                amount=Amount.of_count([message.time for message in messages], limit, "messages"),
+                at=messages[-1].step,
             )
         median, longest = _median_and_longest_delay(past)
-        finding = _check_delay("median", median, target.median)
-        finding = finding or _check_delay("maximum", longest, target.maximum)
+        finding = _check_delay(past, "median", median, target.median)
+        finding = finding or _check_delay(past, "maximum", longest, target.maximum)
         return finding or _check_idle_rate(past, target)
 
     return rule
@@ -386,24 +395,43 @@ def _check_idle_rate(past: Past, target: Cost) -> Violation | None:
     hint = ""
     if sum(message.receiver not in past.up for message in messages) > len(messages) / 2:
         hint = "Most of them go to a replica that is down. For how long is it sent so much?"
-    amount = Amount(round(rate), limit, "messages per second")
+    amount = Amount.of_count(
+        [message.time for message in messages], limit * IDLE_SECONDS, "messages"
+    )
     return Violation(
         text, [], hint, "idle-messages", evidence=cite_traffic(messages), amount=amount
     )
 
 
-def _check_delay(statistic: str, delay: Delay, limit: float) -> Violation | None:
+def _cite_deadline(past: Past, add: Call, limit: float) -> list[Evidence]:
+    """Cite how many replicas reads have shown to lack an added element after `limit` seconds."""
+    element = add.request["element"]
+    late_replies = [
+        call.answer
+        for call in past.calls
+        if call.kind == "Read" and call.reply and call.answer
+        if call.answer.time >= add.time + limit and element not in elements(call)
+    ]
+    late_count = len({reply.sender for reply in late_replies})
+    text = (
+        f"after {limit:g} s, it is missing from at least {late_count} of {len(past.nodes)} replicas"
+    )
+    return [cite(reply, text) for reply in late_replies[:1]]
+
+
+def _check_delay(past: Past, statistic: str, delay: Delay, limit: float) -> Violation | None:
     seconds, add, read = delay
     if seconds < limit:
         return None
+    element = add.request["element"]
     text = (
-        f"{read.node} still lacks {add.request['element']}, {seconds:.2f} s after it was added at "
+        f"{read.node} still lacks the element {element}, {seconds:.2f} s after it was added at "
         f"{add.node}. This add has the {statistic} latency, which must be under {limit:g} s"
     )
-    element = add.request["element"]
     evidence = [
         cite_read(read, element),
-        cite(add, f"{add.client} sends {add.node} Add({element})", at_request=True),
+        cite(add, f"{add.client} asks {add.node} to add the element {element}", at_request=True),
+        *_cite_deadline(past, add, limit),
     ]
     nodes = [read.node, add.node]
     amount = Amount(round(seconds, 2), limit, "seconds")

@@ -187,16 +187,30 @@ def _were_reordered(marker: Envelope | None, payment: Payment) -> bool:
 
 def _cite_payment(payment: Payment) -> Evidence:
     transfer = payment.message
-    text = (
-        f"{transfer.sender} sends {transfer.receiver} {payment.amount} coins, as number "
-        f"{payment.number}"
-    )
-    return cite(transfer, text)
+    return cite(transfer, f"{transfer.sender} sends {payment.amount} coins to {transfer.receiver}")
 
 
-def _cite_record(name: str, state: LocalState) -> Evidence:
-    text = f"{state.step.node} records {name}, when its transfers leave it {state.money} coins"
+def _cite_arrival(past: Past, payment: Payment, marker: Envelope | None) -> list[Evidence]:
+    """Cite the arrival of a transfer, and say if it has changed places with the marker."""
+    transfer = payment.message
+    text = f"{transfer.receiver} receives the {payment.amount} coins"
+    if marker is not None and _were_reordered(marker, payment):
+        has_overtaken = marker.seq < transfer.seq
+        text += f", which {'have overtaken' if has_overtaken else 'were overtaken by'} the marker"
+    return [cite(step, text) for step in past.steps(transfer.receiver) if step.message is transfer]
+
+
+def _cite_record(name: str, state: LocalState, sequel: str = "") -> Evidence:
+    text = f"{state.step.node} records {state.money} coins for {name}{sequel}"
     return cite(state.step, text, attribute="money")
+
+
+def _cite_audit(past: Past, name: str) -> list[Evidence]:
+    return [
+        cite(call, f"an auditor asks {call.node} for the snapshot {name}", at_request=True)
+        for call in past.calls
+        if call.kind == "Audit" and call.request["snapshot"] == name
+    ]
 
 
 def _cite_claim(step: Step, name: str, claim: Any) -> Evidence:
@@ -204,8 +218,8 @@ def _cite_claim(step: Step, name: str, claim: Any) -> Evidence:
     return cite(step, text, attribute="local_states", key=name)
 
 
-def _cite_completion(step: Step, name: str) -> Evidence:
-    return cite(step, f"{step.node} declares {name} complete")
+def _cite_completion(step: Step, name: str, content: str) -> Evidence:
+    return cite(step, f"{step.node} completes {name}, {content}")
 
 
 def _cite_marker(marker: Envelope | None) -> list[Evidence]:
@@ -333,16 +347,17 @@ def _check_cut(past: Past, step: Step) -> Violation | None:
             for payment in past.memory.channels[payer, payee]:
                 if payment in states[payee].taken and payment not in payer_state.sent:
                     text = (
-                        f"{name} counts {payment.amount} twice: {payer} sent it after recording "
-                        f"at {payer_state.step.time:.3f} s, and {payee} credited it before "
-                        f"recording at {step.time:.3f} s"
+                        f"the snapshot {name} counts {payment.amount} coins twice: {payer} sent "
+                        f"them after it recorded, and {payee} credited them before it recorded"
                     )
+                    marker = _marker(past, name, payer, payee)
                     evidence = [
-                        _cite_record(name, states[payee]),
+                        _cite_record(name, states[payee], f", including those {payment.amount}"),
                         _cite_payment(payment),
                         _cite_record(name, payer_state),
+                        *_cite_arrival(past, payment, marker),
                     ]
-                    cause = _why_inconsistent(_marker(past, name, payer, payee), payment)
+                    cause = _why_inconsistent(marker, payment)
                     return cause.violation(text, [payer, payee], evidence)
     return None
 
@@ -361,6 +376,15 @@ def _why_inconsistent(marker: Envelope | None, payment: Payment) -> Cause:
         "marker arrives?"
     )
     return Cause("late-record", hint, evidence)
+
+
+def _cite_other_record(past: Past, branch: str, money: Any) -> list[Evidence]:
+    """Cite the last snapshot for which a branch has recorded this balance, if there is one."""
+    return [
+        _cite_record(name, states[branch], ", another snapshot")
+        for name, states in past.memory.states.items()
+        if branch in states and states[branch].money == money
+    ][-1:]
 
 
 @reported_states.on_change("snapshots")
@@ -383,7 +407,7 @@ def _check_reports(past: Past, step: Step) -> Violation | None:
             )
             hint = "Does it wait for every branch's report, including its own?"
             evidence = [
-                _cite_completion(step, name),
+                _cite_completion(step, name, f"without {missing_branches[0]}'s report"),
                 *_cite_report(past, name, missing_branches[0]),
             ]
             nodes = [initiator, *missing_branches]
@@ -393,11 +417,15 @@ def _check_reports(past: Past, step: Step) -> Violation | None:
             money = _as_fields(reports[branch])["money"]
             if state is None or money != state.money:
                 recorded_money = state.money if state else "nothing"
-                text = f"{name} has {show(money)} for {branch}, which recorded {recorded_money}"
+                claim = f"{show(money)} coins for {branch}"
+                text = f"the snapshot {name} has {claim}, but {branch} recorded {recorded_money}"
                 hint = "A report must have the value that `record` returned for its snapshot"
-                evidence = [*_cite_report(past, name, branch), _cite_completion(step, name)]
-                if state is not None:
-                    evidence.insert(0, _cite_record(name, state))
+                evidence = [
+                    *([_cite_record(name, state)] if state else []),
+                    *_cite_report(past, name, branch),
+                    _cite_completion(step, name, f"with {claim}"),
+                    *_cite_other_record(past, branch, money),
+                ]
                 return Violation(text, [branch], hint, "wrong-money", evidence=evidence)
     return None
 
@@ -409,7 +437,9 @@ def _check_channels(past: Past, step: Step) -> Violation | None:
         for payer, payee in permutations(past.nodes, 2):
             channels = _as_fields(_as_fields(reports[payee])["channels"])
             if finding := _check_channel(past, name, payer, payee, channels[payer] or []):
-                return replace(finding, evidence=[*finding.evidence, _cite_completion(step, name)])
+                content = f"with {show(channels[payer] or [])} in flight from {payer} to {payee}"
+                completion = _cite_completion(step, name, content)
+                return replace(finding, evidence=[*finding.evidence, completion])
     return None
 
 
@@ -457,8 +487,8 @@ def _check_channel(
         return None
 
     text = (
-        f"in {name}, the channel from {payer} to {payee} held {crossing_amounts}, but {payee} "
-        f"reports {show(reported_amounts)}"
+        f"in the snapshot {name}, the coins in flight from {payer} to {payee} were "
+        f"{crossing_amounts}, but {payee} reports {show(reported_amounts)}"
     )
     missing_amounts = expected - actual
     surplus = actual - expected
@@ -479,12 +509,10 @@ def _check_channel(
         for payment in overtaken_payments or candidates
         if (payment in crossing_payments) == bool(missing_amounts)
     ]
-    evidence = [
-        *map(_cite_payment, (suspects or overtaken_payments)[:1]),
-        _cite_record(name, states[payee]),
-        *_cite_marker(marker),
-        *_cite_report(past, name, payee),
-    ]
+    evidence = []
+    for payment in (suspects or overtaken_payments)[:1]:
+        evidence += [*_cite_arrival(past, payment, marker), _cite_payment(payment)]
+    evidence += [_cite_record(name, states[payee]), _cite_record(name, states[payer])]
     if overtaken_payments:
         cause = Cause("overtaken", OVERTAKEN_HINT)
     elif missing_amounts:
@@ -572,11 +600,7 @@ def _check_recorded(past: Past, name: str) -> Violation | None:
     markers = [_marker(past, name, sender, missing_branches[0]) for sender in past.nodes]
     evidence = [fact for marker in markers for fact in _cite_marker(marker)][:2]
     hint = "" if evidence else f"No branch has sent {missing_branches[0]} a Marker for it"
-    evidence += [
-        cite(call, f"{call.client} asks {call.node} for {name}", at_request=True)
-        for call in past.calls
-        if call.kind == "Audit" and call.request["snapshot"] == name
-    ]
+    evidence += _cite_audit(past, name)
     return Violation(text, missing_branches, hint, "not-recorded", evidence=evidence)
 
 
@@ -584,7 +608,7 @@ def _check_completed(past: Past, name: str, initiator: str) -> Violation | None:
     """Check a snapshot that every branch has recorded."""
     if name in past.state[initiator]["snapshots"]:
         return None
-    text = f"{initiator} has not completed {name} within {SNAPSHOT_DEADLINE:g} s"
+    text = f"{initiator} has not completed the snapshot {name} within {SNAPSHOT_DEADLINE:g} s"
     states = past.memory.states[name]
     for sender, receiver in permutations(past.nodes, 2):
         if _marker(past, name, sender, receiver) is None:
@@ -592,23 +616,27 @@ def _check_completed(past: Past, name: str, initiator: str) -> Violation | None:
                 f"{sender} sent {receiver} no marker. How does {receiver} learn where that channel "
                 "ends?"
             )
-            evidence = [_cite_record(name, states[sender])]
+            evidence = [_cite_record(name, states[sender], f", but sends {receiver} no marker")]
             return Violation(text, [sender, receiver], hint, "no-marker", evidence=evidence)
 
     reporters = {report.sender for report in past.sent(kind="Report") if report["snapshot"] == name}
     silent_branches = [
         branch for branch in past.nodes if branch not in reporters and branch != initiator
     ]
-    waiting_branch = silent_branches[0] if silent_branches else initiator
+    if silent_branches:
+        text += f", and has no Report from {' or '.join(silent_branches)}"
+        hint = "All markers were sent. When does a branch send its Report?"
+        evidence = [
+            _cite_record(name, states[branch], ", but never sends its Report")
+            for branch in silent_branches
+        ]
+        evidence += _cite_audit(past, name)
+        return Violation(text, silent_branches, hint, "no-report", evidence=evidence)
     evidence = [
         fact
         for sender in past.nodes
-        for fact in _cite_marker(_marker(past, name, sender, waiting_branch))
+        for fact in _cite_marker(_marker(past, name, sender, initiator))
     ]
-    if silent_branches:
-        hint = f"All markers were sent, but no Report came from {id_list(silent_branches)}"
-        evidence.append(_cite_record(name, states[waiting_branch]))
-        return Violation(text, silent_branches, hint, "no-report", evidence=evidence)
     hint = "All other branches have reported"
     reports = [fact for branch in past.nodes for fact in _cite_report(past, name, branch)]
     return Violation(text, [initiator], hint, "not-collected", evidence=reports + evidence)

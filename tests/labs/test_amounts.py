@@ -17,6 +17,7 @@ CURVES = [
     ("file-system", "always-takes-the-same-three", "quiet"),
     ("file-system", "sends-the-data-to-all-others-itself", "quiet"),
     ("file-system", "dropped-chunks-stay-on-the-disk", "comeback"),
+    ("gossip", "acknowledges-every-message", "frugal"),
     ("gossip", "sends-digests-all-the-time", "lean"),
     ("load-balancer", "all-to-the-first", "spread"),
     ("load-balancer", "knows-the-quick-servers-by-name", "spread"),
@@ -24,6 +25,7 @@ CURVES = [
     ("load-balancer", "loves-the-black-hole", "trouble"),
     ("load-balancer", "a-hash-that-is-no-hash", "sticky"),
     ("overload", "one-retry-for-every-order", "amplification"),
+    ("paxos", "forgets-only-the-slots-that-it-accepted", "forget"),
     ("paxos", "never-forgets-anything", "forget"),
     ("primary-backup", "real-views-and-a-store-in-the-view-service", "dies"),
     ("primary-backup", "asks-who-is-the-primary-at-every-try", "dies"),
@@ -38,10 +40,8 @@ CURVES = [
 BARS = [
     ("cache", "waits-for-expiry", "fresh"),
     ("file-system", "keeps-four-copies", "comeback"),
-    ("gossip", "acknowledges-every-message", "frugal"),
     ("gossip", "has-no-fast-path", "fast"),
     ("overload", "admits-everything", "surge"),
-    ("paxos", "forgets-only-the-slots-that-it-accepted", "forget"),
 ]
 
 

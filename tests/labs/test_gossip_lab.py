@@ -149,7 +149,7 @@ def test_a_remove_that_overtakes_its_add_is_cited_with_the_add_and_the_read():
     seed = suite.known_seed(mutant, "adversary")
     violation = suite.run(mutant.program, "adversary", seed).violation
     read, remove, add, gain, remove_arrival, _ = violation.evidence
-    assert "Read" in read.text and "Remove" in remove.text and "Add" in add.text
+    assert "a read" in read.text and "to remove" in remove.text and "to add" in add.text
     assert gain.attribute == "elements" and remove_arrival.seq < gain.seq
     assert not violation.hint, "the remove has arrived, so no lost message is to blame"
 

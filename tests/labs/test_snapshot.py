@@ -39,7 +39,7 @@ def test_a_shrunk_counterexample_keeps_the_channels_fifo():
     counterexample = part.counterexample
     assert part.cause == ("Channel states", "lost")
     assert counterexample.length < counterexample.original_length
-    with pytest.raises(AssertionError, match="the channel from"):
+    with pytest.raises(AssertionError, match="the coins in flight from"):
         exec(counterexample.test, BANK.namespace(naive))
     exec(counterexample.test, BANK.namespace(BANK.solution))  # without the bug it passes
 

@@ -48,11 +48,9 @@ def highest_leads(
                 f"running node, but {node} {belief}"
             )
             cause = explain(past, node, highest) or Cause("")
-            evidence = [
-                past.cite(node, "leader", f"{node} {belief}"),
-                *cause.evidence,
-                *cite_stall(past, highest, to=None if node == highest else node),
-            ]
+            evidence = [past.cite(node, "leader", f"{node} {belief} from here on")]
+            if not cause.evidence:
+                evidence += cite_stall(past, highest, to=None if node == highest else node)
             return cause.violation(text, [node, highest], evidence)
         return None
 
