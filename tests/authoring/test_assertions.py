@@ -233,7 +233,7 @@ def test_an_invariant_is_in_the_contract_and_requires_its_attributes():
 
     exercise = lab(restart, small)
     assert "**small.** The total is small." in contract(exercise)
-    assert judged(exercise).message == "Required attributes: n1 has no total"
+    assert judged(exercise).message == "Required attributes: n1 lacks the attribute `total`"
 
 
 @pytest.fixture

@@ -178,7 +178,8 @@ def test_what_was_not_recorded_is_none_in_a_lab_and_an_error_in_a_task(name):
 
 
 @pytest.mark.parametrize(
-    ("name", "message"), [("is_leader", "n1 has no is_leader"), ("lock", "n1's lock is '<lock>'")]
+    ("name", "message"),
+    [("is_leader", "n1 lacks the attribute `is_leader`"), ("lock", "n1's lock is '<lock>'")],
 )
 def test_a_lab_names_a_required_attribute_that_was_not_recorded(name, message):
     violation = run(lab_part(shows_attributes({name: bool})), Unrecorded).violation

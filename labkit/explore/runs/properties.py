@@ -41,7 +41,7 @@ class _MissingAttribute(KeyError):
     """An invariant has read an attribute that a learner's node lacks."""
 
     def __init__(self, step: Step, name: str):
-        text = f"{step.node} has no {name}"
+        text = f"{step.node} lacks the attribute `{name}`"
         self.violation = Violation(
             text,
             nodes=(step.node,),
