@@ -306,6 +306,7 @@ exercise = Exercise(
         "an answer before its question": ("causes", "once"),
         "a member that restarts": ("restart",),
     },
+    skippable=(1, 2),
     parts=(
         part(
             "stamps",

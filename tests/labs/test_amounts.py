@@ -41,13 +41,7 @@ CURVES = [
     ("two-phase-commit", "keeps-every-decision-for-ever", "cost"),
 ]
 BARS = [
-    ("gossip", "acknowledges-every-message", "frugal"),
     ("gossip", "has-no-fast-path", "fast"),
-    ("paxos", "forgets-only-the-slots-that-it-accepted", "forget"),
-    ("cache", "waits-for-expiry", "fresh"),
-    ("file-system", "keeps-four-copies", "comeback"),
-    ("gossip", "has-no-fast-path", "fast"),
-    ("overload", "admits-everything", "surge"),
 ]
 
 

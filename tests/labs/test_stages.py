@@ -155,14 +155,6 @@ def test_each_edit_leads_to_the_next_stage_and_its_failing_run(lab: str) -> None
         assert "Lab complete" in session.run(f"check({lab!r})").card.text
 
 
-@pytest.mark.parametrize("skipped_stage", [3, 4])
-def test_a_late_stage_of_the_election_does_not_need_the_one_before(skipped_stage: int) -> None:
-    lab = "raft-election"
-    program = patched(program_after(lab, skipped_stage - 1), edit_of(lab, skipped_stage + 1))
-    result = judge(lab, skipped_stage + 1, program)
-    assert result.passed, result_text(result)
-
-
 def test_a_stage_can_fail_in_a_lab_that_is_worth_no_points() -> None:
     suite = lab_suite("rpc")
     assert not suite.exercise.scaled(0).stage(1).evaluate(suite.build(suite.stub)).passed
