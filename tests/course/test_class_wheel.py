@@ -26,7 +26,7 @@ from labkit.course.updates import pack
 from labkit.site.pyodide import browser_files
 from tests.grade import container
 from tests.harness.leaks import leaks
-from tests.harness.suites import COURSE, REPOSITORY, lab_suite
+from tests.harness.suites import COURSE, REPOSITORY, lab_suite, questions_file
 from tests.harness.wheel import Installation, install
 
 # Takes the place of a container engine. It has the imitated container run the class wheel.
@@ -156,6 +156,7 @@ def test_the_search_for_answers_sees_through_packing() -> None:
         "page.html": highlight(answer, PythonLexer(), HtmlFormatter()).encode(),
         "replay.html": f'<script data-trace="{packed}"></script>'.encode(),
         "answers.md": COURSE.units[0].answers.read_bytes(),
+        "questions.md": questions_file("rpc").read_bytes(),
     }
     found = leaks({"outer.zip": pack({"inner.whl": pack(files)})})
     assert {place for _, place in found} == {f"outer.zip/inner.whl/{name}" for name in files}

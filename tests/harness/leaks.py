@@ -13,7 +13,7 @@ from contextlib import suppress
 from functools import cache
 
 from labkit.catalog import cells
-from tests.harness.suites import COURSE, lab_suite
+from tests.harness.suites import COURSE, LABS_WITH_QUESTIONS, lab_suite, questions_file
 
 # Texts are compared as runs of this many words, which is two or three lines of code.
 PHRASE_LENGTH = 12
@@ -68,13 +68,20 @@ def revealing_code(name: str) -> str:
 
 @cache
 def _answers() -> dict[str, set[Phrase]]:
-    """Return the phrases of each correct program and worked answer that its task does not give."""
+    """Return the phrases of each correct program and worked answer that its task does not give.
+
+    A lab's supervised questions count as an answer, and so do their keys.
+    """
     answers = {}
     for lab in COURSE.labs:
         task = set(_phrases("\n".join(cells.read_sources(lab.notebook))))
         task.update(_phrases(revealing_code(lab.name)))
         for name, program in lab_suite(lab.name).correct.items():
             answers[f"{lab.name}: {name}"] = set(_phrases(str(program))) - task
+    for name in LABS_WITH_QUESTIONS:
+        questions, keys = questions_file(name).read_text("utf-8").split("\n## Keys\n")
+        answers[f"{name}: questions"] = set(_phrases(questions))
+        answers[f"{name}: keys"] = set(_phrases(keys))
     for unit in COURSE.units:
         task = set(_phrases("\n".join(cells.read_sources(unit.notebook))))
         answers[f"unit {unit.name}"] = set(_phrases(unit.answers.read_text("utf-8"))) - task

@@ -20,6 +20,14 @@ LABS_WITH_STARTER = [lab.name for lab in COURSE.labs if lab.solved.with_name("op
 PROTOCOLS = sorted(file.stem for file in (REPOSITORY / "tests/protocols/scenarios").glob("*.py"))
 
 
+def questions_file(lab: str) -> Path:
+    """The path of a lab's supervised questions, which not every lab has."""
+    return COURSE.lab(lab).solved.with_name("questions.md")
+
+
+LABS_WITH_QUESTIONS = [lab for lab in LABS if questions_file(lab).exists()]
+
+
 @cache
 def lab_suite(name: str) -> MutationSuite:
     """The lab of this name, with its correct solutions, mutants and cheats."""

@@ -80,6 +80,7 @@ def test_a_handout_contains_only_due_labs_and_released_answers(
     warning = "Warning: given code shows part of the answer to first (in second), so use --week"
     assert warning in labkit("release", "--handout", out).output
 
+    course.lab("first").solved.with_name("questions.md").write_text("For the staff only.")
     replace_in(course.file, "\nreleased = false", "\nreleased = true")
     assert "Warning" not in labkit("release", "--handout", out).output
     assert [path.name for path in snapshot(out / "solutions")] == ["first.ipynb"]
