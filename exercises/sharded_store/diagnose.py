@@ -119,7 +119,7 @@ def _account(past: Past, kind: str, write: Call, read: Call, key: str) -> Accoun
     commands = [*((entry, write) for entry in writes), *((entry, read) for entry in reads)]
     return (
         (_wrong_shard(commands, key) if kind == "lost" else None)
-        or _old_copy(entries, commands, key)
+        or _old_copy(past, entries, commands, key)
         or _overlapping_write(past, entries, write, key)
         or _other_group(commands)
     )
@@ -161,7 +161,7 @@ def _wrong_shard(commands: Commands, key: str) -> Account | None:
     return Account(facts, hint) if hint else None
 
 
-def _old_copy(entries: list[Entry], commands: Commands, key: str) -> Account | None:
+def _old_copy(past: Past, entries: list[Entry], commands: Commands, key: str) -> Account | None:
     """Detect that a group has applied a copy of the key without the write, after that write."""
     first_entry, write = commands[0]
     word = f"{write.client}{write.request['serial']}"
@@ -173,9 +173,8 @@ def _old_copy(entries: list[Entry], commands: Commands, key: str) -> Account | N
     ]
     if not copies:
         return None
-    return Account(
-        [cite_copy(copies[0], key, word), *(entry.cite(call) for entry, call in commands)]
-    )
+    writes = [entry.cite(write) for entry, call in commands if call is write]
+    return Account([*cite_copy(past, copies[0], key, word), *writes])
 
 
 def _other_group(commands: Commands) -> Account:
@@ -276,16 +275,17 @@ def _blame_rivals(past: Past, call: Call) -> Cause | None:
         f"The transaction of {rivals[kind].client} shares a key with it, {RIVAL_HINTS[kind]}"
         for kind in kinds
     ]
-    waits = _follow_waits(applied_entries(past), call, unanswered)
+    waits = _follow_waits(past, call, unanswered)
     return Cause("-".join(kinds), waits.hint or " ".join(hints), waits.evidence)
 
 
-def _follow_waits(entries: list[Entry], call: Call, unanswered: list[Call]) -> Account:
+def _follow_waits(past: Past, call: Call, unanswered: list[Call]) -> Account:
     """Follow a chain of transactions, each of which a shard refuses after it has applied the next.
 
     The chain ends at a transaction that waits for no other, or it closes into a deadlock. Its
     middle is not cited, because those transactions merely queue.
     """
+    entries = applied_entries(past)
     chain = [call]
     links: list[list[Evidence]] = []
     while link := _wait_of(entries, chain[-1], unanswered):
@@ -307,9 +307,14 @@ def _follow_waits(entries: list[Entry], call: Call, unanswered: list[Call]) -> A
     hint = f"The transaction of {last.client} has reached that key first, and is not finished"
     if not last.ended:
         return Account([*links[-1], *links[0]], hint)
-    ending = cite(last, f"{last.client} gives up, and has not retried since")
+    endings = [cite(last, f"{last.client} gives up, and has not retried since")]
+    for fault in past.faults:
+        if (fault.kind, fault.node) == ("crash", last.node) and last.time < fault.time < last.ended:
+            endings[1:] = [
+                cite(fault, f"{last.node}, which coordinates {last.client}'s transaction, crashes")
+            ]
     hint += ". Its client has stopped waiting, so which server finishes it?"
-    return Account([*links[-1], ending, *links[0]], hint)
+    return Account([*links[-1], *endings, *links[0]], hint)
 
 
 def _wait_of(
@@ -335,8 +340,8 @@ def _wait_of(
         # Any other command may be the decision, which ends the transaction at this shard.
         if applied and all(entry.command == applied[0].command for entry in received):
             grant = (
-                f"Shard {shard} applies {holder.client}'s {applied[0].kind} for {key}, and gets no "
-                "other command of that transaction"
+                f"Shard {shard} prepares {describe_request(holder)} on {key}, and never gets a "
+                "decision"
             )
             refusal = f"Shard {shard} refuses {describe_request(call)}, which needs {key} too"
             return holder, [cite(applied[0].step, grant), cite(at_shard[-1].step, refusal)]

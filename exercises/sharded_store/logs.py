@@ -103,12 +103,16 @@ def _entries_of(step: Step, log_entries: list[Any]) -> Iterator[Entry]:
     for log_entry in log_entries:
         named_command = log_entry.get("command") if isinstance(log_entry, dict) else None
         _, _, text = str(named_command).partition(" ")  # as `Replica.do` has joined them
-        try:
-            command = json.loads(text)
-        except ValueError:
-            continue  # Raft's no-op, or an entry that the program has proposed by itself
-        if isinstance(command, dict):
+        if command := _decoded(text):
             yield Entry(step, command, is_answered=text in results, result=results.get(text))
+
+
+def _decoded(text: Any) -> dict[str, Any] | None:
+    try:
+        command = json.loads(str(text))
+    except ValueError:
+        return None  # Raft's no-op, or an entry that the program has proposed by itself
+    return command if isinstance(command, dict) else None
 
 
 def entries_for(entries: list[Entry], call: Call, key: str) -> list[Entry]:
@@ -127,10 +131,15 @@ def first_of_each_kind(entries: list[Entry]) -> list[Entry]:
     return list(first_entries.values())
 
 
-def cite_copy(entry: Entry, key: str, word: str) -> Evidence:
-    """Cite a command that brings a group a copy of a key, which lacks a word."""
-    text = (
-        f"Group {group_of(entry.step.node)} applies {entry.kind}, with a copy of {key} that lacks "
-        f"{word!r}"
-    )
-    return cite(entry.step, text)
+def cite_copy(past: Past, entry: Entry, key: str, word: str) -> list[Evidence]:
+    """Cite a command that brings a group a copy of a key without a word, and its first sending."""
+    action = f"Group {group_of(entry.step.node)} applies"
+    requests = [
+        request for request in past.sent(kind="Do") if _decoded(request["command"]) == entry.command
+    ]
+    if not requests:
+        return [cite(entry.step, f"{action} {entry.kind}, whose copy of {key} lacks {word!r}")]
+    first = requests[0]
+    text = f"{action} the {entry.kind} from {first.time:.3f} s, whose copy of {key} lacks {word!r}"
+    origin = f"{first.sender} first sends {entry.kind}, with {key} = {entry.copy_of(key)!r}"
+    return [cite(entry.step, text), cite(first.step or first, origin)]

@@ -104,7 +104,7 @@ def cite_last_move(past: Past, shard: int) -> list[Evidence]:
     # If the first reply to the order was lost, then the one that arrived has changed nothing.
     configs = past.sent(CONTROLLER, "Config")
     announcements = [config for config in configs if config["number"] == move.reply["number"]]
-    text = f"The controller gives shard {shard} to {owner(past, shard)}"
+    text = f"The controller gives shard {shard} ({KEYS[shard]}) to {owner(past, shard)}"
     return [cite(config.step, text) for config in announcements[:1] if config.step]
 
 
@@ -442,6 +442,10 @@ def _report_stall(past: Past, call: Call, text: str, cause: Cause) -> Violation:
     """Report an unanswered request. Unless the cause has evidence, follow the request itself."""
     shards = shards_of(call)
     needs = f"shard{'s' if len(shards) > 1 else ''} {id_list([str(shard) for shard in shards])}"
+    attempts = [other for other in past.calls if other.client == call.client]
+    first_attempt = next(other for other in attempts if other.request == call.request)
+    if call.kind == "Transact" and first_attempt is not call:
+        needs += f". It has been retried since {first_attempt.time:.3f} s"
     request = cite(call, f"{describe_request(call)} needs {needs}")
     stall = [] if cause.evidence else cite_stall(past, call)[1:]
     return cause.violation(text, [call.client, call.node], [request, *stall])

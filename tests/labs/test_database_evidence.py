@@ -17,7 +17,7 @@ def facts_of(lab: str, stage: int, program: str) -> list[str]:
     ("lab", "stage", "phrase"),
     [
         ("replicated-store", 2, "replies with 'eggs', although that is not committed"),
-        ("replicated-store", 4, "is overwritten by the new leader"),
+        ("replicated-store", 4, "with another request, Append("),
         ("shards", 4, "sends Shard, with 'pears'"),
         ("shards", 6, "the old copy of shard 0"),
         ("sharded-store", 5, "to shard 0, but juice is in shard 1"),
@@ -31,7 +31,7 @@ def test_an_arrival_cites_the_step_that_its_stage_is_about(lab: str, stage: int,
 def test_a_deadlock_shows_who_holds_which_key_and_who_waits_for_it() -> None:
     program = lab_suite("sharded-store").wrong("locks-in-the-order-of-the-commands")
     facts = facts_of("sharded-store", 7, program)
-    holders = {fact.split()[3] for fact in facts if " applies " in fact}
+    holders = {fact.split()[3] for fact in facts if " prepares " in fact}
     waiters = {fact.split()[3] for fact in facts if " refuses " in fact}
     assert len(holders) >= 2 and holders == waiters, facts
 
