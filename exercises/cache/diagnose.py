@@ -206,9 +206,8 @@ def _why_copy_has_no_source(past: Past, read: Call) -> Cause | None:
         f"{read.node} kept {value!r} from a client's write, and never got it from the store. Is "
         "such a copy leased and invalidated like any other?"
     )
-    return Cause(
-        "kept-from-write", hint, _cite_arrival(past, sources[0], f"a client's write of {value!r}")
-    )
+    evidence = _cite_arrival(past, sources[0], f"a client's write of {value!r}")
+    return Cause("kept-from-write", hint, evidence)
 
 
 def _why_old_reply_was_used(
@@ -252,14 +251,15 @@ def _why_notice_had_no_effect(
 ) -> Cause:
     """Explain a stale copy at a cache that has heard from the store since the write began."""
     cache = stale.read.node
-    evidence = [*_cite_copy(past, stale, source), *_cite_notice(past, notice)]
     if _sent_seq(source) > _sent_seq(notice):
-        evidence[:1] = _cite_copy(past, stale, source, ", while the write is under way")
+        evidence = _cite_copy(past, stale, source, ", which sent it during the write")
         hint = (
             f"The store sent the old value after its {notice.kind}, while the write was under way, "
             f"and {cache} kept it. Does the write wait for such a copy too?"
         )
-        return Cause("copy-during-write", hint, evidence)
+        return Cause("copy-during-write", hint, [*evidence, *_cite_notice(past, notice)])
+
+    evidence = [*_cite_copy(past, stale, source), *_cite_notice(past, notice)]
     for boot in past.boots(cache, since=_arrival_time(notice)):
         disk = Past.of(past.trace, until=boot.seq).disk[cache]
         if boot.seq < stale.answer.seq and _value_of(stale.read) in nested_values(disk):
@@ -329,9 +329,8 @@ def _why_write_is_missing(past: Past, stale: StaleRead) -> Cause | None:
             f"{value!r}, as it did {old_value!r}"
         )
         request = [message for message in arrivals if message.contains(value)][-1]
-        return Cause(
-            "confirmed-but-not-saved", hint, _cite_arrival(past, request, f"the write of {value!r}")
-        )
+        evidence = _cite_arrival(past, request, f"{value!r} in a {request.kind}")
+        return Cause("confirmed-but-not-saved", hint, evidence)
 
     boots = [
         boot
@@ -352,7 +351,9 @@ def _why_value_returned(past: Past, stale: StaleRead, source: Envelope) -> Cause
     requests = [message for message in arrivals if message.contains(value)]
     is_repeated = value and len(requests) > 1 and _arrival_time(requests[-1]) > stale.write.time
     if is_repeated:
-        evidence = _cite_arrival(past, requests[-1], f"the old write of {value!r} again") + evidence
+        repetition = requests[-1]
+        contents = f"the old value {value!r} again, in a {repetition.kind}"
+        evidence = _cite_arrival(past, repetition, contents) + evidence
 
     steps = [step for step in past.steps(STORE) if step.first < _sent_seq(source)]
     disk_writes = [list(nested_values(step.written)) for step in steps if step.written]
@@ -405,16 +406,9 @@ def _why_copy_survived(past: Past, stale: StaleRead, source: Envelope) -> Cause:
             f"The store applied the write on receiving a {trigger.kind} that {cache} had sent "
             "before it got this copy. Can the store tell which copy a message is about?"
         )
-        return Cause(
-            "stale-acknowledgement",
-            hint,
-            [
-                *_cite_arrival(
-                    past, trigger, f"{cache}'s {trigger.kind}, which is older than that copy"
-                ),
-                *evidence,
-            ],
-        )
+        contents = f"{cache}'s {trigger.kind}, which is older than that copy"
+        evidence = _cite_arrival(past, trigger, contents) + evidence
+        return Cause("stale-acknowledgement", hint, evidence)
 
     hint = _describe_wait(past, stale, source)
     if stale.write.node == cache:
@@ -436,15 +430,13 @@ def _cite_survival(past: Past, stale: StaleRead, source: Envelope) -> list[Evide
     if confirmation.time < sent_at or confirmation.seq > stale.answer.seq:
         return []
 
-    confirms = "the store confirms the write"
+    confirms = f"the store sends the {confirmation.kind} that ends the write"
     answers = f"{cache} answers from its copy"
     store_age = _elapsed(past, STORE, sent_at, confirmation.time)
     cache_age = _elapsed(past, cache, _arrival_time(source), stale.answer.time)
     if store_age > cache_age + MIN_AGE_DIFFERENCE:
         confirms += f". By its clock, that copy is {store_age:.3f} s old"
         answers += f". By its clock, the copy is {cache_age:.3f} s old"
-    elif stale.write.node != cache:
-        confirms += f", of which {cache} has not heard"
     return [cite(confirmation, confirms), cite(stale.answer, answers)]
 
 

@@ -19,6 +19,7 @@ from labkit import Trace
 from labkit.authoring import Amount, Envelope, Evidence, MessageCount, Past, Rule, Violation, cite
 
 CROWD = "crowd"
+ANSWERS = ("Done", "Failed", "Busy")
 SERVER = "server"
 DATABASE = "db"
 TIERS = (CROWD, "client", SERVER, DATABASE)
@@ -103,7 +104,7 @@ def latencies(past: Past) -> dict[Envelope, float]:
     """Return the seconds that each of the crowd's orders took, or infinity if it failed."""
     first_replies: dict[int | None, Envelope] = {}
     for message in past.received(CROWD):
-        if message.kind in ("Done", "Failed", "Busy"):
+        if message.kind in ANSWERS:
             first_replies.setdefault(order_number(message), message)
 
     latency_by_order = dict.fromkeys(past.sent(CROWD, "Order"), math.inf)
@@ -137,7 +138,9 @@ def _cite_message(message: Envelope) -> Evidence:
         return cite(message, f"{sender} sends {message.kind} to {message.receiver}")
     if message.kind == "Order":
         return cite(message, f"{sender} sends order {number} to {message.receiver}")
-    return cite(message, f"{sender} sends {message.receiver} {message.kind} for order {number}")
+    # In a message that the learner has defined, the number may count something else.
+    subject = "for order" if message.kind in ANSWERS else "with the number"
+    return cite(message, f"{sender} sends {message.receiver} {message.kind} {subject} {number}")
 
 
 # --- safety
@@ -301,10 +304,10 @@ def _check_failures(past: Past, lossy: bool, share: float) -> Violation | None:
     )
     if lossy:
         text += " after their first attempt or reply was lost"
-    text += f". {'All' if count == len(failed_orders) else count} of them {FATES[cause]}"
-    example = [order for order, fate in zip(failed_orders, causes, strict=True) if fate == cause][
-        -1
-    ]
+    how_many = "All" if count == len(failed_orders) else count
+    text += f". {how_many} of them {FATES[cause]}"
+    last_order_by_cause = dict(zip(causes, failed_orders, strict=True))
+    example = last_order_by_cause[cause]
     last_message = example.messages[-1]
     nodes = [last_message.sender, last_message.receiver]
     # Retries repeat the order's way, so only the first message of each hop is cited.

@@ -259,7 +259,7 @@ def _cite_takeover(past: Past, reply: Envelope, key: str) -> list[Evidence]:
         data = step.after.get("store.data")  # None if the design keeps its data elsewhere
         if isinstance(data, dict):
             value = f"{key} = {brief(repr(data[key]))}" if key in data else f"no value for {key}"
-            text += f", and has {value}"
+            text += f", and its store has {value}"
         return [cite(step, text)]
     return []
 
@@ -305,11 +305,10 @@ def early_acknowledgement(past: Past, backup: str) -> Cause | None:
 
 def why_stalled(past: Past, view: View, diagnosis: str) -> Cause:
     """Explain a primary's silence, which may go back to a transfer between different views."""
-    handovers = [
-        fact for server in reversed(view.members) for fact in cite_handover(past, server, past.seq)
-    ]
     cause = _why_backup_is_awaited(past, view, diagnosis)
-    evidence = [*cause.evidence, *handovers]
+    evidence = list(cause.evidence)
+    for server in reversed(view.members):
+        evidence += cite_handover(past, server, before=past.seq)
     for server in view.members:
         transfer = _last_transfer(past, server)
         if transfer is None:
@@ -321,14 +320,16 @@ def why_stalled(past: Past, view: View, diagnosis: str) -> Cause:
                 f"which was in view {_view_of_sender(answers[-1])}. {FENCING_QUESTION}"
             )
             return Cause(diagnosis, hint, evidence)
-    return cause if cause.hint else cause._replace(evidence=evidence)
+    if cause.hint:
+        return cause
+    return Cause(diagnosis, evidence=evidence)
 
 
 def _why_backup_is_awaited(past: Past, view: View, diagnosis: str) -> Cause:
     """Say what became of a primary's last message to its backup in a view."""
     primary = view.primary
     backup = view.backup
-    if backup not in past.nodes:
+    if primary not in past.nodes or backup not in past.nodes:
         return Cause(diagnosis)
     sent = past.sent(primary, to=backup, since=view.time)
     settled = [message for message in sent if message.dropped or message.delivered is not None]
@@ -339,7 +340,7 @@ def _why_backup_is_awaited(past: Past, view: View, diagnosis: str) -> Cause:
         return Cause(diagnosis, evidence=[past.cite(primary, "view", text)])
 
     message = settled[-1]
-    has_stopped = sent[-1].time < past.now - RETRY_SILENCE
+    has_stopped = message is sent[-1] and message.time < past.now - RETRY_SILENCE
     text = f"{primary} still sends its backup {backup} a {message.kind}"
     if has_stopped:
         text = f"{primary} sends its backup {backup} a {message.kind}, and nothing after it"
@@ -349,38 +350,39 @@ def _why_backup_is_awaited(past: Past, view: View, diagnosis: str) -> Cause:
     if later_answers := [answer for answer in answers if answer.seq > message.seq]:
         answer = later_answers[0]
         evidence.append(cite(answer, f"{backup} then sends {primary} a {answer.kind}"))
-        if not answer.dropped:
-            return Cause(diagnosis, evidence=evidence)
     else:
         evidence += [
             cite(step, f"{backup}, in view {step.after['view']}, does not answer it")
             for step in past.steps(backup, message.time)
             if step.message is message
         ]
+    # Whatever has arrived since may be the answer, even if it was sent for an earlier attempt.
+    if past.received(primary, sender=backup, since=message.time):
+        return Cause(diagnosis, evidence=evidence)
     if has_stopped:
         hint = (
             f"{primary} has had no answer to its {message.kind}, and has sent {backup} nothing "
             f"since {message.time:.3f} s. Does it retry until it gets an answer, or the view ends?"
         )
         return Cause(diagnosis, hint, evidence)
-    if later_answers or message.dropped or message.delivered == past.now:
-        return Cause(diagnosis, evidence=evidence)
+    cause = Cause(diagnosis, evidence=evidence)
+    if not answers or later_answers or message.dropped or message.delivered == past.now:
+        return cause
+    return _why_retry_is_ignored(message, answers[-1], cause)
 
-    return _why_retry_is_ignored(message, answers, Cause(diagnosis, evidence=evidence))
 
-
-def _why_retry_is_ignored(retry: Envelope, answers: list[Envelope], cause: Cause) -> Cause:
-    """Add to a cause that the retry's receiver has answered an earlier copy, if it has."""
+def _why_retry_is_ignored(retry: Envelope, last_answer: Envelope, cause: Cause) -> Cause:
+    """Add to a cause that the backup's last answer was to an earlier copy, and was lost, if so."""
+    request = last_answer.cause
+    if not last_answer.dropped or request is None or request.fields != retry.fields:
+        return cause
     backup = retry.receiver
-    for answer in answers:
-        if answer.dropped and answer.cause and answer.cause.fields == retry.fields:
-            hint = (
-                f"{backup}'s answer to {retry.sender}'s {retry.kind} was lost, and it does not "
-                "answer the retries. Does a duplicate get an acknowledgement too?"
-            )
-            text = f"{backup} answers a {retry.kind}, but the answer is lost"
-            return Cause(cause.diagnosis, hint, [*cause.evidence, cite(answer, text)])
-    return cause
+    hint = (
+        f"{backup}'s answer to {retry.sender}'s {retry.kind} was lost, and it does not "
+        "answer the retries. Does a duplicate get an acknowledgement too?"
+    )
+    text = f"{backup} answers a {retry.kind}, but the answer is lost"
+    return Cause(cause.diagnosis, hint, [*cause.evidence, cite(last_answer, text)])
 
 
 def why_unanswered(past: Past, call: Call) -> Cause | None:
@@ -558,9 +560,8 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
             cause = _why_write_is_missing(past, write, reply)
             if cause is not None:
                 takeover = _cite_takeover(past, reply, write.request["key"])
-                cause = cause._replace(
-                    evidence=[*cause.evidence[:1], *takeover, *cause.evidence[1:]]
-                )
+                evidence = [*cause.evidence[:1], *takeover, *cause.evidence[1:]]
+                cause = cause._replace(evidence=evidence)
     if cause is not None:
         return cause
     handover = cite_handover(past, reply.sender, before=reply.seq)
@@ -593,11 +594,15 @@ def _cite_first_writes(past: Past, key: str, *replies: Envelope) -> list[Evidenc
     orders = [str(reply["answer"]).split() for reply in replies]
     first_words = next(words for words in zip(*orders, strict=True) if len(set(words)) > 1)
     evidence = []
-    for reply, word in zip(replies, first_words, strict=True):
+    for reply, word, other_word in zip(replies, first_words, reversed(first_words), strict=True):
         for step in past.steps(reply.sender):
             data = step.after.get("store.data")  # None if the design keeps its data elsewhere
-            if isinstance(data, dict) and word in str(data.get(key, "")).split():
-                text = f"{step.node}, the {step.after['role']}, puts {word!r} first"
+            if not isinstance(data, dict):
+                continue
+            stored_words = str(data.get(key, "")).split()
+            if word in stored_words and other_word not in stored_words:
+                role = step.after["role"]
+                text = f"{step.node}, the {role}, has {word!r} in {key}, but not {other_word!r}"
                 evidence.append(cite(step, text))
                 break
     return evidence

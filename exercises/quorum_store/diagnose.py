@@ -105,9 +105,9 @@ def _cite_copy(copy: Envelope) -> Evidence:
     return cite(copy, f"{copy.sender} reports {_contents(copy)}")
 
 
-def _cite_update(past: Past, update: Envelope, text: str = "") -> list[Evidence]:
-    """Cite the arrival of an Update, by default with its contents."""
-    text = text or f"{update.receiver} receives {_contents(update)}"
+def _cite_update(past: Past, update: Envelope) -> list[Evidence]:
+    """Cite the arrival of an Update, with its contents."""
+    text = f"{update.receiver} receives {_contents(update)}"
     return [cite(step, text) for step in past.steps(update.receiver) if step.message is update]
 
 
@@ -122,19 +122,17 @@ def cite_copies(past: Past, call: Call) -> list[Evidence]:
 def _cite_version(past: Past, write: Call) -> list[Evidence]:
     """Cite the step in which a client gave a write its version."""
     updates = _about_key(write, past.sent(write.node, "Update", since=write.time))
-    return [
-        cite(update, f"{write.node} writes {_contents(update)}")
-        for update in updates
-        if update["value"] == _value(write)
-    ][:1]
+    own_updates = [update for update in updates if update["value"] == _value(write)]
+    return [cite(update, f"{write.node} writes {_contents(update)}") for update in own_updates[:1]]
 
 
 def _cite_last_holder(past: Past, write: Call, before: int) -> list[Evidence]:
     """Cite the last Copy with a write's value that a server sent before an event."""
     copies = _about_key(write, past.sent(kind="Copy", since=write.time))
-    return [
-        _cite_copy(copy) for copy in copies if copy["value"] == _value(write) and copy.seq < before
-    ][-1:]
+    for copy in reversed(copies):
+        if copy["value"] == _value(write) and copy.seq < before:
+            return [_cite_copy(copy)]
+    return []
 
 
 def why_unanswered(past: Past, call: Call) -> Cause | None:
@@ -230,7 +228,7 @@ def _find_bad_versions(
             text = (
                 f"{_value(new_write)!r} was written after {_value(old_write)!r}, but its version "
                 f"{_version_text(new_version)} is not higher than {_version_text(old_version)}. "
-                f"A later read returned {_value(read)!r}"
+                f"A read returned {_value(read)!r}"
             )
             cause = _why_version_too_low(past, new_write, new_version)
         elif is_same:
@@ -296,7 +294,7 @@ def _why_stale(past: Past, earlier_call: Call, version: Any, read: Call) -> Caus
         fact = f"When {earlier_call.node} replied, {holders_text} had received {value!r}"
         evidence = []
         if timely_updates:
-            evidence += _cite_update(past, timely_updates[0], f"{value!r} reaches {holders_text}")
+            evidence += _cite_update(past, timely_updates[0])
         evidence += cite_copies(past, read)[:MAJORITY]
         if earlier_call.kind == "Read":
             hint = f"{fact}. What must hold before a read returns, so that later reads find it?"

@@ -256,7 +256,7 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
 def _why_reply_is_ignored(reply: Envelope, last_attempt: Envelope) -> Cause:
     """Explain why a request is still pending, although a reply to it has arrived."""
     client = last_attempt.sender
-    fact = f"The server's {reply.kind} reaches {reply.receiver}, but the user gets none"
+    fact = f"The server's {reply.kind} reaches {reply.receiver}, but the user gets no reply"
     hint = ""
     if reply.receiver == client and reply.delivered and last_attempt.time > reply.delivered:
         hint = (

@@ -157,19 +157,20 @@ def balance_change(old: Mapping[str, int], new: Mapping[str, int]) -> dict[str, 
 
 def _cite_earlier_change(past: Past, step: Step, repeated: dict[str, int] | None) -> list[Evidence]:
     """Cite a bank's last change of accounts before a step, if possible the one that is repeated."""
-    changes = [
-        (earlier, balance_change(earlier.before["accounts"], earlier.after["accounts"]))
-        for earlier in past.steps(step.node)
-        if earlier.seq < step.seq and earlier.before["accounts"] and not earlier.interrupted
-    ]
-    changes = [(earlier, change) for earlier, change in changes if change]
-    equal_changes = [(earlier, change) for earlier, change in changes if change == repeated]
-    return [
-        cite(
-            earlier, f"{step.node}'s accounts change: {_amounts_text(change)}", attribute="accounts"
-        )
-        for earlier, change in (equal_changes or changes)[-1:]
-    ]
+    last_change: list[Evidence] = []
+    for earlier in reversed(past.steps(step.node)):
+        if earlier.seq >= step.seq or earlier.interrupted or not earlier.before["accounts"]:
+            continue
+        change = balance_change(earlier.before["accounts"], earlier.after["accounts"])
+        if not change:
+            continue
+        text = f"{step.node}'s accounts change: {_amounts_text(change)}"
+        fact = cite(earlier, text, attribute="accounts")
+        if change == repeated:
+            return [fact]
+        if not last_change:
+            last_change = [fact]
+    return last_change
 
 
 def _cite_repeated_prepare(past: Past, bank: str, name: str) -> list[Evidence]:
@@ -229,10 +230,11 @@ def _cite_certainty(past: Past, bank: str, name: str) -> list[Evidence]:
     received = about(name, past.received(bank, "Decision"))
     for step in past.steps(bank):
         if step.message in received:
-            return [cite(step, f"{bank} learns the decision on transaction {name}")]
+            return [cite(step, f"{bank} is told the decision on transaction {name}")]
     if votes := about(name, past.sent(bank, "Vote")):
         return [cite_vote(vote) for vote in votes[:1] if not vote["yes"]]
-    return [cite(past.boots(bank)[-1], f"{bank} starts. It never votes on transaction {name}")]
+    last_boot = past.boots(bank)[-1]
+    return [cite(last_boot, f"{bank} starts. It never votes on transaction {name}")]
 
 
 def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> Cause:
@@ -253,7 +255,7 @@ def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> Ca
     ]
     for decision in about(name, past.sent(kind="Decision", to=bank))[-1:]:
         if decision.dropped:
-            text = f"{decision.sender} sends {bank} the decision, which never arrives"
+            text = f"{decision.sender} sends {bank} the decision, but the message is lost"
             evidence.append(cite(decision, text))
     if other != COORDINATOR:
         evidence += _cite_certainty(past, other, name)
