@@ -28,7 +28,7 @@ class Entry(NamedTuple):
         step: The step in which one of the group's servers first applied it.
         command: The command's fields, with the name of its class under "$".
         is_answered: Whether that server sent the result of `apply` to whoever had asked.
-        result: That result.
+        result: The result that was sent.
     """
 
     step: Step

@@ -442,11 +442,14 @@ def _report_stall(past: Past, call: Call, text: str, cause: Cause) -> Violation:
     """Report an unanswered request. Unless the cause has evidence, follow the request itself."""
     shards = shards_of(call)
     needs = f"shard{'s' if len(shards) > 1 else ''} {id_list([str(shard) for shard in shards])}"
-    attempts = [other for other in past.calls if other.client == call.client]
-    first_attempt = next(other for other in attempts if other.request == call.request)
-    if call.kind == "Transact" and first_attempt is not call:
-        needs += f". It has been retried since {first_attempt.time:.3f} s"
-    request = cite(call, f"{describe_request(call)} needs {needs}")
+    text_of_request = f"{describe_request(call)} needs {needs}"
+    first_attempt = call
+    if call.kind == "Transact":  # whose client retries
+        attempts = [other for other in past.calls if other.client == call.client]
+        first_attempt = next(other for other in attempts if other.request == call.request)
+    if first_attempt is not call:
+        text_of_request += ", and is retried until the end"
+    request = cite(first_attempt, text_of_request, at_request=True)
     stall = [] if cause.evidence else cite_stall(past, call)[1:]
     return cause.violation(text, [call.client, call.node], [request, *stall])
 

@@ -67,7 +67,7 @@ def cite_outcome(past: Past, name: str, step: Step, *, commit: bool) -> list[Evi
         attribute = ""
     text = f"{step.node} {verb}s transaction {name}"
     if step.cause == "boot" and attribute == "in_doubt":
-        text = f"{step.node} restarts, and no longer has transaction {name} in doubt"
+        text = f"{step.node} restarts, and transaction {name} is missing from its `in_doubt`"
     evidence = [cite(step, text, attribute=attribute)]
     origin = _decision_origin(past, name, step, commit=commit)
     if origin is not step:
