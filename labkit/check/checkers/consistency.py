@@ -46,6 +46,7 @@ from labkit.check.histories.operation import REGISTER_READS, REGISTER_WRITES, Op
 from labkit.check.histories.runner import MAX_STEPS, StepBudget, judging, model_name
 from labkit.check.histories.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, operation_document
 from labkit.display import Displayable
+from labkit.engine.data.direct_calls import Assertable
 from labkit.errors import BudgetExceeded, LabkitError
 
 __all__ = ["IMPLIES", "ConsistencyTable", "Consistent", "consistency", "consistent"]
@@ -210,8 +211,10 @@ def _check_session_guarantee(views: Views, guarantee: str, max_steps: int) -> Co
 
 
 @dataclass(frozen=True)
-class ConsistencyTable(Displayable):
+class ConsistencyTable(Assertable, Displayable):
     """The verdicts of all consistency models on one history. Index it by the name of a model.
+
+    It is true if the history is linearizable, and therefore satisfies every model.
 
     Attributes:
         verdicts: The verdicts by name, strongest model first.
@@ -234,6 +237,9 @@ class ConsistencyTable(Displayable):
     def outcome(self) -> str:
         """The outcome for the strongest model, which is linearizability."""
         return next(iter(self.verdicts.values())).outcome
+
+    def _is_pass(self) -> bool:
+        return self.outcome == HOLDS
 
     def __getitem__(self, consistency: str) -> Verdict:
         return self.verdicts[consistency]
