@@ -9,7 +9,7 @@ import pytest
 
 from labkit.authoring.labs import load
 from labkit.catalog import Lab, Unit, cells
-from labkit.catalog.course import public_files
+from labkit.catalog.course import own_files
 from labkit.course.program.imports import imported_modules
 from tests.harness.suites import COURSE, REPOSITORY
 
@@ -23,12 +23,12 @@ PUBLIC = "|".join(
 
 @pytest.mark.parametrize("lab", COURSE.labs, ids=lambda lab: lab.name)
 def test_a_lab_has_only_files_with_the_documented_names(lab: Lab) -> None:
-    assert {"checks.py", "given.py"} <= {file.name for file in public_files(lab)} <= FILES
+    assert {"checks.py", "given.py"} <= {file.name for file in own_files(lab)} <= FILES
 
 
 @pytest.mark.parametrize("entry", COURSE.entries, ids=lambda entry: entry.name)
 def test_a_lab_or_unit_imports_only_documented_modules(entry: Unit | Lab) -> None:
-    sources = [file.read_text("utf-8") for file in public_files(entry) if file.suffix == ".py"]
+    sources = [file.read_text("utf-8") for file in own_files(entry) if file.suffix == ".py"]
     modules = {module for source in sources for module in imported_modules(ast.parse(source))}
     assert not [
         name
@@ -50,7 +50,7 @@ def test_a_unit_depends_on_no_lab(unit: Unit) -> None:
 )
 def test_a_hint_quotes_only_what_the_checks_can_say(name: str) -> None:
     lab = COURSE.lab(name)
-    messages = "\n".join(file.read_text("utf-8") for file in public_files(lab))
+    messages = "\n".join(file.read_text("utf-8") for file in own_files(lab))
     hint_cells = [cell for cell in cells.read(lab.solved).cells if cell.id.endswith("hints")]
     assert hint_cells
     hints = "\n".join(cell.source for cell in hint_cells)

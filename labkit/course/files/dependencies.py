@@ -1,4 +1,4 @@
-"""Checks that learners get nothing before what it depends on.
+"""Finds the files that a unit or lab needs, and checks that it comes after what it depends on.
 
 Reading `course.toml` checks only that names are listed in a valid order. The weeks and the imports
 are checked here, when the course is released.
@@ -20,6 +20,10 @@ from labkit.catalog import Course, Lab, Unit, cells
 from labkit.catalog.course import source_files
 
 _CODE_FOLDERS = ("exercises", "notebooks.support")  # the packages that hold labs and units
+# The files in a lab's or a unit's folder that labkit reads by their names.
+GENERATED_LAB_FILES = ("given.py", "starter.txt", "examples.txt", "stages.json", "opening.json")
+_LAB_FILES = (*GENERATED_LAB_FILES, "checks.py", "captions.py", "__init__.py")
+_UNIT_FILES = ("sealed.json", "steps.py", "challenges.py", "captions.py", "__init__.py")
 
 
 def direct_prerequisites(course: Course, entry: Unit | Lab) -> list[Unit | Lab]:
@@ -32,35 +36,100 @@ def direct_prerequisites(course: Course, entry: Unit | Lab) -> list[Unit | Lab]:
 
 
 def needed_files(
-    root: Path, entries: Sequence[Unit | Lab], paths: Collection[str] | None = None
+    course: Course, entries: Sequence[Unit | Lab], paths: Collection[str] | None = None
 ) -> list[Path]:
-    """List the public files of these entries, and of each folder that they import from.
+    """List the files that labkit reads for these entries, and all that those import or include.
 
-    Indirect imports count too, and so does the folder of a lab that `course.toml` does not list.
+    An import may lead into another folder, even that of a lab which `course.toml` does not list.
 
     Args:
-        root: The folder of the course's source, or of a copy of a handout.
+        course: The course's source, or a copy of a handout.
         entries: The units or labs to start from.
         paths: The paths of a handout's files, which need not exist. By default, those on disk.
     """
-    needed: list[Path] = []
-    packages = [entry.package for entry in entries]
-    for package in packages:  # a breadth-first search: the loop also visits what it appends
-        folder = package.replace(".", "/")
-        if paths is None:
-            files = source_files(root / folder)
-        else:
-            files = [root / path for path in paths if path.startswith(f"{folder}/")]
-        needed += [file for file in files if file.suffix != ".ipynb"]
-        packages += [name for name in _imported_packages(root, files) if name not in packages]
-    return needed
+    return _with_dependencies(course, _named_files(course, entries), paths)
+
+
+def handed_out_files(course: Course, entries: Sequence[Unit | Lab]) -> list[Path]:
+    """List the `needed_files` of these entries, and what their notebooks import besides."""
+    files = _named_files(course, entries)
+    for entry in entries:
+        # The learner's notebook lacks the sealed code, but a handout has no other.
+        notebook = entry.solved if entry.solved.is_file() else entry.notebook
+        for source in cells.texts(notebook, "code") if notebook.is_file() else ():
+            files += _imported_files(course.root, source, notebook)
+    return _with_dependencies(course, files, paths=None)
+
+
+def unneeded_files(course: Course) -> list[Path]:
+    """List the files in the folders of the units and labs that no handout contains."""
+    known_files = set(handed_out_files(course, course.entries))
+    known_files.update(lab.notebook for lab in course.labs)
+    files = [file for entry in course.entries for file in source_files(entry.folder)]
+    return [file for file in files if file not in known_files]
+
+
+def entry_folder(root: Path, path: Path) -> Path | None:
+    """Return the folder of a unit or lab that a path of the course lies in, if there is one."""
+    parents = [root / package.replace(".", "/") for package in _CODE_FOLDERS]
+    return next((folder for folder in path.parents if folder.parent in parents), None)
+
+
+def _named_files(course: Course, entries: Sequence[Unit | Lab]) -> list[Path]:
+    """List the files that labkit looks for in the entries' folders. They need not exist."""
+    files = []
+    for entry in entries:
+        names = _LAB_FILES if isinstance(entry, Lab) else _UNIT_FILES
+        files += [entry.folder / name for name in names]
+    return files
+
+
+def _with_dependencies(
+    course: Course, files: Sequence[Path], paths: Collection[str] | None
+) -> list[Path]:
+    """Return the files that exist, their imports, and what `include` lists in their folders."""
+    root = course.root
+    included_paths = [root / name for name in course.include]
+    present_files: dict[Path | None, set[Path]] = {None: set()}  # by the folder of a unit or lab
+    needed: set[Path] = set()
+    pending = list(files)
+    while pending:
+        file = pending.pop()
+        folder = entry_folder(root, file)
+        if folder is not None and folder not in present_files:
+            present_files[folder] = _files_in(folder, root, paths)
+            for included in included_paths:
+                pending += [each for each in present_files[folder] if each.is_relative_to(included)]
+        if file in needed or file not in present_files[folder]:
+            continue
+        needed.add(file)
+        if file.suffix == ".py" and file.is_file():
+            pending += _imported_files(root, file.read_text("utf-8-sig", "replace"), file)
+    return sorted(needed)
+
+
+def _files_in(folder: Path, root: Path, paths: Collection[str] | None) -> set[Path]:
+    if paths is None:
+        return set(source_files(folder))
+    prefix = f"{folder.relative_to(root).as_posix()}/"
+    return {root / path for path in paths if path.startswith(prefix)}
+
+
+def _imported_files(root: Path, source: str, origin: Path) -> list[Path]:
+    """List the files that some code of a course may import. Most of them do not exist."""
+    modules = set()
+    for name in _imported_names(source, ".".join(origin.parent.relative_to(root).parts)):
+        if _package_of(name):
+            path = Path(*name.split("."))
+            modules.update([path, *path.parents[:-1]])
+    return [root / f"{module}{ending}" for module in modules for ending in (".py", "/__init__.py")]
 
 
 def with_required(course: Course, entries: Sequence[Unit | Lab]) -> list[Unit | Lab]:
     """Return these entries, and all that a course must list together with them."""
     required: list[Unit | Lab] = list(dict.fromkeys(entries))
     for owner in required:  # a breadth-first search: the loop also visits what it appends
-        imports = _imports_of(owner)
+        imports = _imports_of(course, owner)
         packages = [name for name, file in imports.items() if not _shares_checks(owner, name, file)]
         if isinstance(owner, Lab):
             packages += [course.lab(name).package for name in owner.builds_on]
@@ -98,7 +167,7 @@ def order_problems(course: Course) -> Iterator[str]:
 
 def _import_problems(course: Course, entry: Unit | Lab) -> Iterator[str]:
     owners = {owner.package: owner for owner in course.entries}
-    for package, file in _imports_of(entry).items():
+    for package, file in _imports_of(course, entry).items():
         subject = f"The {_describe(entry)} imports {package} in {file.relative_to(course.root)}"
         owner = owners.get(package)
         if owner is None and not _shares_checks(entry, package, file):
@@ -117,22 +186,18 @@ def _shares_checks(entry: Unit | Lab, package: str, file: Path) -> bool:
     return is_between_labs and file != entry.solved and checks.is_file()
 
 
-def _imports_of(entry: Unit | Lab) -> dict[str, Path]:
-    return _imported_packages(entry.root, needed_files(entry.root, [entry]), entry.solved)
-
-
-def _imported_packages(
-    root: Path, files: Sequence[Path], notebook: Path | None = None
-) -> dict[str, Path]:
+def _imports_of(course: Course, entry: Unit | Lab) -> dict[str, Path]:
     """Map each imported package of a unit or lab to the notebook or else a file that imports it."""
-    sources = [(notebook, code) for code in cells.texts(notebook, "code")] if notebook else []
-    for file in files:
-        if file.suffix == ".py" and file.is_file():
+    sources = [(entry.solved, code) for code in cells.texts(entry.solved, "code")]
+    files = handed_out_files(course, [entry])
+    # A problem is reported with the entry's own import, rather than with an indirect one.
+    for file in sorted(files, key=lambda file: not file.is_relative_to(entry.folder)):
+        if file.suffix == ".py":
             sources.append((file, file.read_text("utf-8-sig", "replace")))
 
     packages: dict[str, Path] = {}
     for file, source in sources:
-        own_package = ".".join(file.parent.relative_to(root).parts)
+        own_package = ".".join(file.parent.relative_to(course.root).parts)
         for name in _imported_names(source, own_package):
             if package := _package_of(name):
                 packages.setdefault(package, file)
@@ -151,8 +216,8 @@ def _package_of(name: str) -> str | None:
 @cache  # The grader asks again for each sandbox that it starts.
 def _imported_names(source: str, package: str) -> Sequence[str]:
     """Return the absolute name of everything that code imports, even inside a function."""
-    if not re.search(r"from\s*\.\.|exercises|notebooks", source):
-        return []  # It can import no other unit or lab, and parsing a whole course takes seconds.
+    if not re.search(r"from\s*\.|exercises|notebooks", source):
+        return []  # It imports nothing of the course, and parsing a whole course takes seconds.
     names = []
     # Invalid code is reported, with its line, when it is loaded.
     with suppress(SyntaxError, ValueError, ImportError):

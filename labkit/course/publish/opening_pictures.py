@@ -12,7 +12,7 @@ from typing import Any
 from labkit.authoring.labs import load
 from labkit.authoring.mutation import MutationSuite
 from labkit.catalog import CourseError, Lab, Unit, cells
-from labkit.catalog.course import public_files
+from labkit.catalog.course import own_files
 from labkit.course.files.manifest import digest
 from labkit.course.files.openings import OPENING_ID, Opening, stored_opening
 from labkit.course.notebook.challenges import challenges_of, preview_of
@@ -60,7 +60,7 @@ def add_opening_picture(owner: Unit | Lab, notebook: Any, *, redraw: bool) -> Op
 
 def _code_digest(owner: Unit | Lab) -> str:
     code_cells = [source.encode() for source in cells.texts(owner.solved, "code")]
-    files = public_files(owner) if isinstance(owner, Unit) else owner.solved.parent.glob(SCRIPT)
+    files = own_files(owner) if isinstance(owner, Unit) else owner.solved.parent.glob(SCRIPT)
     modules = [file.read_bytes() for file in files if file.suffix == ".py"]
     return digest(b"\0".join([*code_cells, *modules]))
 

@@ -28,7 +28,7 @@ from pathlib import Path
 
 import labkit
 from labkit.catalog import Course, find_course
-from labkit.catalog.course import public_files
+from labkit.catalog.course import own_files
 from labkit.catalog.importer import VARIABLE
 from labkit.course.files.dependencies import needed_files
 from labkit.errors import LabkitError
@@ -153,7 +153,7 @@ def _course_paths(course: Course | None) -> list[str]:
     """
     if course is None:
         return []
-    needed = needed_files(course.root, course.labs)
+    needed = needed_files(course, course.labs)
     files = [str(file) for file in needed if file.is_relative_to(course.root / "exercises")]
     bytecode_files = [
         importlib.util.cache_from_source(file) for file in files if file.endswith(".py")
@@ -166,7 +166,7 @@ def _unit_paths(course: Course) -> list[str]:
 
     A unit's `sealed.json` holds its answers, and so stays hidden like everything in `solutions/`.
     """
-    files = [file for unit in course.units for file in public_files(unit)]
+    files = [file for unit in course.units for file in own_files(unit)]
     return [str(LABKIT / "protocols"), *(str(file) for file in files if file.name != "sealed.json")]
 
 
