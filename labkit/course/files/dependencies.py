@@ -56,7 +56,9 @@ def handed_out_files(course: Course, entries: Sequence[Unit | Lab]) -> list[Path
     for entry in entries:
         # The learner's notebook lacks the sealed code, but a handout has no other.
         notebook = entry.solved if entry.solved.is_file() else entry.notebook
-        for source in cells.texts(notebook, "code") if notebook.is_file() else ():
+        if not notebook.is_file():
+            continue
+        for source in cells.texts(notebook, "code"):
             files += _imported_files(course.root, source, notebook)
     return _with_dependencies(course, files, paths=None)
 

@@ -70,6 +70,7 @@ TEXTBOOK = {
 def test_textbook_histories(name):
     text, broken = TEXTBOOK[name]
     table = consistency(parse_history(text), "kv")
+    assert bool(table) == all(table.verdicts.values())
     assert {model for model in IMPLIES if table[model].outcome == "violated"} - {
         "eventual",
         "strong-eventual",

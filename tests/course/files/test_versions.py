@@ -14,6 +14,11 @@ from tests.harness.courses import Notebook, labkit, notebook, replace_in
 ONE_RUN = "check('first', part='restarts', seed=0)"
 
 
+def import_rules(course: Course) -> None:
+    with (course.lab("first").folder / "checks.py").open("a") as checks:
+        checks.write("from . import rules\n")
+
+
 def version_in(folder: Path, name: str = "first") -> str:
     course = read_course(folder)
     return lab_version(course, course.lab(name))
@@ -88,6 +93,7 @@ def test_a_new_due_date_and_points_are_shown_and_cause_no_warning(course, copy, 
 def test_an_imported_name_is_not_taken_for_the_lab_of_that_name(course):
     labkit("lab", "new", "second")
     (course.lab("first").folder / "rules.py").write_text("from ..first.checks import second")
+    import_rules(course)
     before = version_in(course.root)
     (read_course(course.root).lab("second").folder / "shared.py").write_text("LIMIT = 1")
     assert version_in(course.root) == before
@@ -102,6 +108,7 @@ def test_code_in_another_lab_counts_only_if_it_is_imported(course):
     assert version_in(course.root) == before
 
     (course.lab("first").folder / "rules.py").write_text("from ..second.shared import LIMIT")
+    import_rules(course)
     before = version_in(course.root)
     shared.write_text("LIMIT = '#2'")
     assert version_in(course.root) != before
@@ -176,6 +183,7 @@ def test_the_imports_of_a_students_own_file_do_not_change_a_version(course):
 def test_imports_count_in_a_file_with_a_byte_order_mark(course):
     labkit("lab", "new", "second")
     (course.lab("first").folder / "rules.py").write_text("from ..second import shared", "utf-8-sig")
+    import_rules(course)
     before = version_in(course.root)
     (read_course(course.root).lab("second").folder / "shared.py").write_text("LIMIT = 1")
     assert version_in(course.root) != before

@@ -134,9 +134,12 @@ def test_the_points_in_the_course_file_scale_the_parts(course: Course) -> None:
         assert session.run("check('first')").score == 33.33
 
 
-def test_the_version_of_a_lab_changes_with_any_of_its_files(course: Course) -> None:
+def test_the_version_of_a_lab_changes_with_any_file_that_it_needs(course: Course) -> None:
+    replace_in(course.file, "include = []", 'include = ["exercises/first/limits.csv"]')
     before = mark_version("first")
-    (course.lab("first").folder / "helper.py").write_text("LIMIT = 1")
+    (course.lab("first").folder / "my_try.py").write_text("LIMIT = 1")
+    assert mark_version("first") == before
+    (course.lab("first").folder / "limits.csv").write_text("1")
     assert mark_version("first") != before
 
 

@@ -122,15 +122,47 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
     use_course(course.root)
 
     (lab.folder / "draft.py").write_text(f"{cells.BEGIN}\nanswer = 1\n{cells.END}\n")
+    replace_in(lab.folder / "checks.py", "\nfrom labkit", "\nfrom . import draft\nfrom labkit")
     assert (
         "draft.py would be handed out, but it contains a solution"
         in labkit("release", "--handout", out).output
     )
-    (lab.folder / "draft.py").unlink()
+    (lab.folder / "draft.py").write_text("")
     replace_in(course.file, "include = []", 'include = ["./solutions/labs/first"]')
     assert "`include` cannot name" in labkit("release", "--handout", out).output
     replace_in(course.file, "./solutions/labs/first", "my-code")
     assert "`include` cannot name" in labkit("release", "--handout", out).output
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_a_handout_has_only_what_is_imported_or_included(course: Course, tmp_path: Path) -> None:
+    labkit("lab", "new", "second")
+    course.file.write_text(course.file.read_text() + "week = 2\n")
+    replace_in(course.file, "include = []", 'include = ["exercises/second/data"]')
+    files = {
+        "first/my_try.py": "raise SystemExit('This has run.')",
+        "first/answer.txt": "42",
+        "first/rules.py": "from .tools.clock import NOW",
+        "first/tools/clock.py": "NOW = 1",
+        "first/display.py": "",
+        "second/data/runs.csv": "",
+    }
+    for name, text in files.items():
+        (course.root / "exercises" / name).parent.mkdir(exist_ok=True)
+        (course.root / "exercises" / name).write_text(text)
+    lab = course.lab("first")
+    replace_in(lab.folder / "checks.py", "\nfrom labkit", "\nfrom . import rules\nfrom labkit")
+    replace_in(lab.solved, 'check(\\"first', 'import exercises.first.display; check(\\"first')
+
+    def handed_out(*options: object) -> list[str]:
+        result = labkit("release", "--handout", tmp_path / "out", *options)
+        assert result.exit_code == 0 and result.output.count("is not handed out") == 2
+        assert "my_try.py is not" in result.output and "answer.txt is not" in result.output
+        return [name for name in files if (tmp_path / "out" / "exercises" / name).exists()]
+
+    imported = ["first/rules.py", "first/tools/clock.py", "first/display.py"]
+    assert handed_out("--week", 1) == imported
+    assert handed_out() == [*imported, "second/data/runs.csv"]
 
 
 @pytest.mark.usefixtures("subprocesses")
