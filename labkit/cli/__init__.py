@@ -17,6 +17,7 @@ FOR_LEARNERS: Commands = {
         "labkit.cli.start:start",
         "Copy the course into your own folder, and open it in JupyterLab.",
     ),
+    "check": ("labkit.cli.check:check", "Check your answer to a lab, in a Python file."),
     "doctor": (
         "labkit.cli:doctor_command",
         "Check the installation, and say how to fix what is missing.",
@@ -39,7 +40,7 @@ FOR_AUTHORS: Commands = {
 FOR_DEVELOPERS: Commands = {
     "explore": ("labkit.cli.explore:explore", "Search for a run that violates a property."),
     "trace": ("labkit.cli.trace:trace", "Inspect a recorded run, or export it as an HTML page."),
-    "check": ("labkit.cli.check:check", "Check a history: linearizable, serializable, causal, ..."),
+    "history": ("labkit.cli.history:command", "Check a history: linearizable, serializable, ..."),
     "node": ("labkit.cli.transport:node", "Run one node in its own process, on a real network."),
     "call": ("labkit.cli.transport:call", "Send a request to such a node, and print the reply."),
     "certificates": ("labkit.cli.transport:certificates", "Create TLS certificates for nodes."),

@@ -1,258 +1,114 @@
-"""`labkit check`: judge a history in a file."""
+"""`labkit check`: judge a learner's source file, as `check` and `submit` judge a notebook."""
 
-from __future__ import annotations
-
-import json
+import os
+import signal
+import subprocess
 import sys
-from collections.abc import Callable
-from contextlib import suppress
+from html import escape
 from pathlib import Path
 from typing import Any
 
 import click
 
-from labkit.catalog import CourseError, find_course
-from labkit.check.checkers.consistency import IMPLIES, consistency, consistent
-from labkit.check.checkers.timeline import timeline
-from labkit.check.histories.history import History
-from labkit.check.histories.models import MODELS
-from labkit.check.histories.runner import MAX_STEPS
-from labkit.check.histories.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict
-from labkit.display import bundle
-from labkit.errors import LabkitError, writable_suffix
+from labkit.catalog import Lab, current_course, find_course, use_course
+from labkit.cli.options import course_option, reporting_errors
+from labkit.errors import LabkitError
+from labkit.explore.runs.repeatability import HASH_SEED
 
-WORKLOADS = ("list-append", "rw-register")  # the models whose operations are transactions
-LEVELS = (
-    "read-uncommitted",
-    "read-committed",
-    "snapshot-isolation",
-    "serializable",
-    "strong-session-serializable",
-    "strict-serializable",
+PASSED = 0
+FAILED = 1
+NOT_CHECKED = 2
+
+
+@click.command()
+@click.argument("name", metavar="LAB")
+@click.argument("file", required=False, type=click.Path(path_type=Path))
+@course_option
+@click.option("--stage", type=int, metavar="N", help="Go on from this stage.")
+@click.option("--part", metavar="NAME", help="Judge only this part.")
+@click.option("--all-parts", is_flag=True, help="Go on after a failure, to get the total score.")
+@click.option("--seeds", type=click.IntRange(1), metavar="N", help="Make N runs for each part.")
+@click.option(
+    "--seed",
+    type=int,
+    metavar="N",
+    help="Make only the run with this seed. It prints, and stops at breakpoint().",
 )
-STATUS = {HOLDS: 0, VIOLATED: 1, UNKNOWN: 2}  # the exit status for each verdict
-BAD_INPUT = 3
-REGISTER_MODELS = ("register", "cas-register")
-PAGE_HEAD = (
-    '<!doctype html><meta charset="utf-8"><meta name="color-scheme" content="light dark">'
-    "<title>History</title>"
-)
+@click.option("--version", metavar="TEXT", help="The version that a mark's feedback gives.")
+@click.option("--submit", is_flag=True, help="Make as many runs as the grader. Nothing is sent.")
+@reporting_errors(NOT_CHECKED)
+def check(name: str, file: Path | None, submit: bool, **options: Any) -> None:
+    """Check your answer to LAB in the Python file FILE, by default my-code/LAB.py.
+
+    If that default file does not exist, it is created from your saved work, or else from the lab's
+    starter. The command also writes a page with the failing run, the hints and the lab's text.
+
+    Exits with 0 if the check passes, with 1 if it fails, and with 2 if the program cannot be
+    checked or you interrupt the check.
+    """
+    if submit and any(value is not None and value is not False for value in options.values()):
+        raise click.UsageError("--submit chooses its own runs, so leave out the other options.")
+    if os.environ.get("PYTHONHASHSEED") != HASH_SEED:
+        sys.exit(_run_with_graders_hash_seed())
+
+    from labkit.course.notebook import checking  # Only the second process needs this slow import.
+
+    if find_course() is None:
+        _use_learners_copy()
+    lab = current_course().lab(name)
+    try:
+        file = file or _default_file(lab)
+        # An import of a file beside it is then refused as such, even inside a method.
+        sys.path.append(str(file.resolve().parent))
+        if submit:
+            result = checking.submit_lab(lab, file, notebook={})
+        else:
+            result = checking.check(name, file, **options)
+    except LabkitError as error:
+        _write_page(lab, f"<p><strong>{escape(str(error))}</strong></p>")
+        raise
+    report = result._repr_mimebundle_()
+    click.echo(report["text/plain"])
+    _write_page(lab, report["text/html"])
+    if result.is_provisional:
+        sys.exit(NOT_CHECKED)
+    sys.exit(PASSED if result else FAILED)
 
 
-class CheckCommand(click.Command):
-    """A command whose usage errors exit with `BAD_INPUT`, since click's 2 means "unknown" here."""
-
-    def make_context(self, *arguments: Any, **options: Any) -> click.Context:
-        try:
-            return super().make_context(*arguments, **options)
-        except click.UsageError as error:
-            error.exit_code = BAD_INPUT  # type: ignore[misc]
-            raise
+def _run_with_graders_hash_seed() -> int:
+    """Repeat the command in a new process, since the order of sets is fixed when Python starts."""
+    command = [sys.executable, "-P", "-m", "labkit", *sys.argv[1:]]
+    process = subprocess.Popen(command, env={**os.environ, "PYTHONHASHSEED": HASH_SEED})
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # The new process gets Ctrl+C too, and reports.
+    signal.signal(signal.SIGTERM, lambda *_: process.terminate())
+    return process.wait()
 
 
-def _refuse_notebook(context: click.Context, parameter: click.Parameter, file: str) -> str:
-    """Redirect a student who takes this command for the `check` of a lab."""
-    course = None
-    with suppress(CourseError):  # A history needs no course.
-        course = find_course()
-    path = Path(file)
-    is_lab = course is not None and any(lab.name == path.stem for lab in course.labs)
-    if path.suffix.lower() == ".ipynb" or (is_lab and not path.suffix and not path.is_file()):
-        name = path.stem if is_lab else "NAME"
-        raise click.UsageError(
-            "This command judges a history of operations, not a notebook. To judge your work as "
-            f'the grader will, open the notebook with `labkit start`, and run `submit("{name}")` '
-            "in it. Instructors use `labkit grade`."
-        )
+def _use_learners_copy() -> None:
+    """Outside a course, use the copy that `labkit start` would open, if there is one."""
+    from labkit.course.publish.folders import default_folder, is_started
+
+    folder = default_folder(Path.cwd())
+    if is_started(folder):
+        use_course(folder)
+
+
+def _default_file(lab: Lab) -> Path:
+    from labkit.course.notebook import kept_code, terminal
+
+    file = kept_code.working_file(lab)
+    if not file.exists():
+        origin = terminal.create_source_file(lab, file)
+        click.echo(f"Created {file} for you to edit. {origin}\n")
     return file
 
 
-@click.command(cls=CheckCommand)
-@click.argument("file", type=click.Path(), callback=_refuse_notebook, is_eager=True)
-@click.option(
-    "--model",
-    required=True,
-    type=click.Choice([*MODELS, *WORKLOADS]),
-    help="The data type that the history operates on.",
-)
-@click.option(
-    "--consistency",
-    "level",
-    type=click.Choice([*IMPLIES, *LEVELS, "all"]),
-    help=(
-        "The consistency model to check. Default: linearizable (serializable for transactions). "
-        "all: a table of every model."
-    ),
-)
-@click.option(
-    "--max-steps",
-    type=click.IntRange(min=0),
-    default=MAX_STEPS,
-    show_default=True,
-    metavar="N",
-    help="The search's step limit, after which the verdict is unknown.",
-)
-@click.option(
-    "--initial",
-    metavar="JSON",
-    help="Every key's initial value: 0, or [1, 2] for a set, queue or list. "
-    'For transactions also by key: {"x": 10, "y": 20}.',
-)
-@click.option(
-    "--nil",
-    type=click.Choice(["value", "unknown"]),
-    help="What a read of nil from a register means: "
-    "that it is empty, or, as in Knossos, that the result is unknown.",
-)
-@click.option(
-    "--linearizable-keys",
-    is_flag=True,
-    help="rw-register: assume that each key is linearizable on its own.",
-)
-@click.option(
-    "--independent/--plain",
-    default=None,
-    help="Whether values are pairs [key, value]. Detected by default.",
-)
-@click.option(
-    "--json", "as_json", is_flag=True, help="Print the verdict with its evidence as JSON."
-)
-@click.option(
-    "--picture",
-    type=click.Path(path_type=Path),
-    help="Also write the history over time to this HTML file.",
-)
-def check(
-    *,
-    file: str,
-    model: str,
-    initial: str | None,
-    independent: bool | None,
-    as_json: bool,
-    picture: Path | None,
-    **options: Any,
-) -> None:
-    """Judge the history in FILE: JSON, EDN or Jepsen's text log (see docs/histories.md).
+def _write_page(lab: Lab, report_html: str) -> None:
+    from labkit.course.notebook import terminal
 
-    Exits with 0 if the history satisfies the consistency model, with 1 if not, with 2 if that is
-    unknown, and with 3 if the file cannot be judged.
-    """
     try:
-        if picture is not None:
-            writable_suffix(picture, {".html": "a page with the picture"})
-        history = History.open(file, independent=independent, initial=_parse_initial(initial))
-        if not len(history):
-            raise LabkitError(f"{file} has no operations, so there is nothing to check")
-        if model == "mutex" and history.from_jepsen and all(op.value is None for op in history):
-            model = "lock"  # Jepsen's mutex has no owner
-        history, verdict = _judge(history, model, **options)
-        if picture is not None:
-            chart = timeline(history, model, title=file, max_steps=options["max_steps"])
-            picture.write_text(PAGE_HEAD + str(bundle(chart)["text/html"]), encoding="utf-8")
-    except (LabkitError, OSError) as error:
-        click.echo(f"labkit check: {error}", err=True)
-        sys.exit(BAD_INPUT)
-    click.echo(json.dumps(verdict.document(), indent=1) if as_json else verdict.text())
-    sys.exit(STATUS[verdict.outcome])
-
-
-def _parse_initial(initial: str | None) -> Any:
-    if initial is None:
-        return None
-    try:
-        return json.loads(initial)
-    except ValueError:
-        raise LabkitError(
-            f"--initial {initial}: invalid JSON; a string needs double quotes"
-        ) from None
-
-
-def _judge(
-    history: History,
-    model: str,
-    *,
-    level: str | None,
-    max_steps: int,
-    nil: str | None,
-    linearizable_keys: bool,
-) -> tuple[History, Any]:
-    """Return the history as it was interpreted, and the verdict on it."""
-    if nil and model not in REGISTER_MODELS:
-        raise LabkitError(f"--nil applies only to --model {', '.join(REGISTER_MODELS)}")
-    if model in WORKLOADS:
-        return history, _judge_transactions(history, model, level, max_steps, linearizable_keys)
-    if level in LEVELS:
-        raise LabkitError(
-            f"--consistency {level} is for transactions: use --model list-append or rw-register"
-        )
-
-    def verdict_on(history: History) -> Any:
-        if level == "all":
-            return consistency(history, model, max_steps=max_steps)
-        return consistent(history, model, level or "linearizable", max_steps=max_steps)
-
-    if nil == "unknown":
-        history = history.with_unknown_nil()
-    verdict = verdict_on(history)
-    nil_is_ambiguous = nil is None and history.from_jepsen and model in REGISTER_MODELS
-    if nil_is_ambiguous and verdict.outcome == VIOLATED:
-        return _reconsider_nil(history, verdict, verdict_on)
-    return history, verdict
-
-
-def _judge_transactions(
-    history: History, model: str, level: str | None, max_steps: int, linearizable_keys: bool
-) -> Any:
-    from labkit.check.checkers.transactions import serializable  # networkx is slow to import
-
-    if level in IMPLIES or level == "all":
-        raise LabkitError(
-            f"--model {model} is for transactions: use --consistency {', '.join(LEVELS)}"
-        )
-    return serializable(
-        history,
-        model,
-        consistency=level or "serializable",
-        linearizable_keys=linearizable_keys,
-        max_steps=max_steps,
-    )
-
-
-def _reconsider_nil(
-    history: History, strict_verdict: Any, verdict_on: Callable[[History], Any]
-) -> tuple[History, Any]:
-    """Check whether a violation depends on what a read of nil means.
-
-    In Jepsen's files it means either that the register was empty, or that the result is unknown.
-    `strict_verdict` is the violation that follows from the first meaning.
-    """
-    nil_reads = [
-        op for op in history if op.type == "ok" and op.f in ("read", "get") and op.result is None
-    ]
-    if not nil_reads:
-        return history, strict_verdict
-    lenient_history = history.with_unknown_nil()
-    lenient_verdict = verdict_on(lenient_history)
-    if lenient_verdict.outcome == VIOLATED:
-        return history, strict_verdict
-
-    blamed_operation = getattr(strict_verdict, "operation", None)
-    read = next((op for op in nil_reads if op is blamed_operation), nil_reads[0])
-    place = history.place(read.completed or 0)
-    if history.initial is not None:  # a register with an initial value is never empty
-        click.echo(
-            f"labkit check: {place}: reads of nil count as unknown, as in Knossos (see --nil)",
-            err=True,
-        )
-        return lenient_history, lenient_verdict
-
-    explanation = (
-        f"{place}: “{read}”. If nil means that the register was empty (--nil value), this is a "
-        "violation. If it means that the result is unknown, as in Knossos (--nil unknown), the "
-        f"verdict is “{lenient_verdict.outcome}”."
-    )
-    # With --consistency all, `strict_verdict` is a table of verdicts.
-    verdict = (
-        strict_verdict if isinstance(strict_verdict, Verdict) else strict_verdict["linearizable"]
-    )
-    return history, Verdict(verdict.consistency, verdict.model, UNKNOWN, explanation)
+        page = terminal.write_page(lab, report_html)
+    except OSError as error:  # The verdict stands without its page.
+        click.echo(f"The page with the report cannot be written: {error}", err=True)
+    else:
+        click.echo(f"\nThe whole report and the lab's text: {page.resolve().as_uri()}")

@@ -15,7 +15,7 @@ import cloudpickle
 
 from labkit.catalog.plugins import protocol_modules
 from labkit.check.runs import invariants
-from labkit.cli.check import BAD_INPUT, STATUS, CheckCommand
+from labkit.cli.history import BAD_INPUT, STATUS, CheckCommand
 from labkit.errors import LabkitError
 
 

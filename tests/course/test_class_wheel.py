@@ -114,7 +114,7 @@ def test_the_commands_in_the_zips_readme_start_and_continue_the_course(
     folder = wheel_file.parent
     readme = (folder / "README.txt").read_text("utf-8")
     assert f".venv/bin/pip install {wheel_file.name}\n" in readme
-    first_time, later = re.findall(r"\.venv/bin/labkit [\w -]*\w", readme)
+    first_time, later = re.findall(r"\.venv/bin/labkit start[\w -]*\b", readme)
 
     assert "Copied the course" in run(students, *first_time.split(), "--no-lab", folder=folder)
     assert (folder / "my-course" / "exercises" / "rpc" / "rpc.ipynb").is_file()

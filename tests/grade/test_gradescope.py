@@ -6,6 +6,7 @@ import json
 import os
 import re
 import subprocess
+import sys
 import zipfile
 from pathlib import Path
 from typing import Any
@@ -36,6 +37,7 @@ PART = {
 GRADE = {
     "version": "0.1.0/5d41402a",
     "exercise": "echo",
+    "is_file": False,
     "status": "ok",
     "score": 3,
     "message": "",
@@ -135,7 +137,7 @@ def test_a_part_without_a_score_does_not_look_like_a_zero() -> None:
             ["lab/Mine.IPYNB", "lab/.ipynb_checkpoints/Mine.ipynb", "__MACOSX/lab/Mine.ipynb"],
             "Mine.IPYNB",
         ),
-        (["a.ipynb", "b.ipynb"], "several notebooks (a.ipynb, b.ipynb). Submit only echo.ipynb"),
+        (["a.ipynb", "b.ipynb"], "several answers (a.ipynb, b.ipynb). Submit only one"),
         (["echo.pdf"], "no notebook (echo.pdf)"),
         ([], "no notebook (it is empty)"),
     ],
@@ -149,7 +151,7 @@ def test_the_notebook_is_found_or_the_student_is_told_why_not(
     try:
         assert autograder.find_notebook(tmp_path, COURSE, "echo").name == expected
     except LabkitError as error:
-        assert "notebook" in expected and expected in str(error)
+        assert "(" in expected and expected in str(error)
 
 
 @pytest.mark.parametrize("length", [None, 1000], ids=["whole", "truncated"])
@@ -172,6 +174,28 @@ def test_the_zip_holds_the_code_that_the_checks_import_and_no_answer(tmp_path: P
     assert archive.read("course.key") == (tmp_path / "key").read_bytes()
     assert archive.getinfo("run_autograder").external_attr >> 16 & 0o111
     assert (tmp_path / "a.zip").stat().st_mode & 0o077 == 0
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_zip_holds_none_of_the_instructors_own_attempts(course: Path, tmp_path: Path) -> None:
+    lab = use_course(course).lab("echo")
+    blank_notebook = lab.notebook.read_bytes()
+    lab.notebook.write_bytes(lab.solved.read_bytes())
+    (lab.folder / "my_try.py").write_text(echo.SOLUTION)
+    export("echo", "--out", tmp_path / "a.zip")
+    archive = zipfile.ZipFile(tmp_path / "a.zip")
+    assert archive.read("course/exercises/echo/echo.ipynb") == blank_notebook
+    assert "course/exercises/echo/my_try.py" not in archive.namelist()
+
+
+@pytest.mark.parametrize("name", ["checks.py", "given.py"])
+def test_a_lab_that_does_not_load_is_not_exported(name: str, course: Path, tmp_path: Path) -> None:
+    (course / "exercises" / "echo" / name).write_text("from labkit import Gone")
+    sys.modules.pop("exercises.echo.checks")
+    arguments = ["export", "gradescope", "echo", "--out", str(tmp_path / "a.zip")]
+    result = CliRunner().invoke(main, arguments)
+    assert result.exit_code == 2 and "Gone" in result.output
+    assert not (tmp_path / "a.zip").exists()
 
 
 @pytest.mark.usefixtures("subprocesses")

@@ -1,4 +1,4 @@
-"""`continue_from`: copies the code in an earlier lab's saved notebook into a cell."""
+"""`continue_from`: copies the code that was saved in an earlier lab into a cell."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from labkit.run_times import INPUT_HISTORY
 def continue_from(lab: str, name: str, *, use_reference: bool = False) -> Any:
     """Replace this cell with the learner's own code from an earlier lab, and run it.
 
-    That is the code in that lab's saved notebook, whatever its score. Without any, the reference
-    answer is used, provided it is released.
+    That is the code in that lab's notebook or source file, whichever was saved last, and whatever
+    its score. Without any, the reference answer is used, provided it is released.
 
     Args:
         lab: The name of the earlier lab.
@@ -34,21 +34,8 @@ def continue_from(lab: str, name: str, *, use_reference: bool = False) -> Any:
     Raises:
         LabkitError: There is no such lab or name, or no code that may be used.
     """
-    earlier_lab = current_course().lab(lab)
     notebook = sys._getframe(1).f_globals
-    source, notice = _code_to_continue(earlier_lab, name, use_reference)
-
-    solution = Cell.parse(lab, source)
-    if changed_messages := solution.defined_names & _messages_that_change(earlier_lab):
-        solution = solution.without(changed_messages)
-        notice += (
-            f"\nThis lab gives new versions of {join_names(sorted(changed_messages))}. If you had "
-            "added fields to those messages, add them again."
-        )
-    if not solution.defines(name):
-        raise CourseError(f"the solution to the lab {lab!r} does not define {name}")
-    new_cell = as_module(solution.defined_names, [solution]).rstrip()
-
+    new_cell, notice = continued_code(current_course().lab(lab), name, use_reference=use_reference)
     if is_notebook(notebook):
         shell = notebook["get_ipython"]()
         shell.set_next_input(new_cell, replace=True)
@@ -61,30 +48,51 @@ def continue_from(lab: str, name: str, *, use_reference: bool = False) -> Any:
     return notebook[name]
 
 
-def _code_to_continue(lab: Lab, name: str, use_reference: bool) -> tuple[str, str]:
+def continued_code(
+    lab: Lab, name: str, *, use_reference: bool = False, is_file: bool = False
+) -> tuple[str, str]:
+    """Return the code with which a cell or a file continues a lab, and a notice on its origin."""
+    source, notice = _code_to_continue(lab, name, use_reference, is_file)
+    solution = Cell.parse(lab.name, source)
+    if changed_messages := solution.defined_names & _messages_that_change(lab):
+        solution = solution.without(changed_messages)
+        notice += (
+            f"\nThis lab gives new versions of {join_names(sorted(changed_messages))}. If you had "
+            "added fields to those messages, add them again."
+        )
+    if not solution.defines(name):
+        raise CourseError(f"the solution to the lab {lab.name!r} does not define {name}")
+    return as_module(solution.defined_names, [solution]).rstrip(), notice
+
+
+def _code_to_continue(lab: Lab, name: str, use_reference: bool, is_file: bool) -> tuple[str, str]:
     """Return the source that `continue_from` starts from, and a notice that says whose it is."""
+    place = "file" if is_file else "cell"
     has_reference = is_available(lab)
     answer = saved_answer(lab, [name])
     if has_reference and (use_reference or (lab.released and answer.unwritten)):
         _, solution = cells.read_sources(lab.solved)
         reason = "" if use_reference else f", because {answer.unwritten[name]}"
-        return solution, f"This cell now contains the reference solution to {lab.name}{reason}."
+        return solution, f"This {place} now contains the reference solution to {lab.name}{reason}."
 
     alternative = ""
-    if has_reference:
+    if is_file:
+        alternative = f" To work on that lab, run `labkit check {lab.name}`."
+    elif has_reference:
         call = f'continue_from("{lab.name}", "{name}", use_reference=True)'
         alternative = f" Or start from the reference solution: {call}"
     if answer.unwritten:
         raise CourseError(
             f"Do the lab {lab.name} first: {answer.unwritten[name]}. Write {name} there, and save "
-            f"that notebook. It need not have full marks.{alternative}"
+            f"that file. It need not have full marks.{alternative}"
         )
 
-    notice = f"This cell now contains your own {name}, and what it uses, from {answer.origin}."
+    notice = f"This {place} now contains your own {name}, and what it uses, from {answer.origin}."
     if not is_finished(lab):
+        check = "its check" if is_file else f'check("{lab.name}")'
         notice += (
-            f'\nWarning: check("{lab.name}") has not given it full marks, and a bug in it may cost '
-            f"points here too. You can fix it in this cell.{alternative}"
+            f"\nWarning: {check} has not given it full marks, and a bug in it may cost "
+            f"points here too. You can fix it in this {place}.{alternative}"
         )
     return "\n\n".join(answer.program.own), notice
 

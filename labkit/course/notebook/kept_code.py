@@ -19,12 +19,13 @@ from msgspec.structs import replace
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.labs import load
 from labkit.authoring.parts import Adversary
-from labkit.authoring.result import EarlierCode
+from labkit.authoring.result import EarlierCode, ExerciseResult
 from labkit.catalog import Lab
 from labkit.catalog.course import MY_CODE
 from labkit.course.files.versions import mark_version
 from labkit.course.files.work import short_path, write_atomically
 from labkit.course.notebook import progress, scores
+from labkit.course.program import source_file
 from labkit.course.program.assembly import Program
 from labkit.course.program.modules import as_script, cells_of_script
 from labkit.course.program.starter import STARTER_FILE
@@ -35,8 +36,8 @@ MAX_NAMED_PARTS = 3
 
 Shares = Mapping[str, float]  # the fraction of its points that each judged part has earned
 
-_HEADER = """\
-# A copy of your code for the lab {lab}. labkit never runs, changes or deletes this file.
+_INTRODUCTION = """\
+# A copy of your code, which you can hand in as it is. labkit never changes or deletes this file.
 # Do not paste it all into one cell: each section below replaces one cell of your notebook."""
 
 
@@ -75,7 +76,7 @@ def keep(lab: Lab, program: Program, *, is_deep: bool) -> str:
     """
     exercise = load(lab.name)
     own_scores = [score for score in scores.recorded(lab.name) if score.code == program.digest]
-    number = len(list(_folder(lab).glob("kept-*"))) + 1
+    number = len(list(folder(lab).glob("kept-*"))) + 1
     new = KeptCode(
         file_name=f"kept-{number}-{program.digest[:6]}.py",
         shares={score.key: score.share for score in own_scores},
@@ -94,8 +95,8 @@ def keep(lab: Lab, program: Program, *, is_deep: bool) -> str:
         return f"The same code earned more in {losses} before these {reason}." if losses else ""
 
     if _sets_record(new, kept_programs):
-        script = as_script(_HEADER.format(lab=lab.name), program.whole_cells)
-        file = _folder(lab) / new.file_name
+        script = as_script(f"{source_file.header(lab.name)}\n{_INTRODUCTION}", program.whole_cells)
+        file = folder(lab) / new.file_name
         with suppress(OSError):  # Without its record, nothing claims that the code is kept.
             if not file.exists():
                 write_atomically(file, script.encode())
@@ -103,7 +104,7 @@ def keep(lab: Lab, program: Program, *, is_deep: bool) -> str:
     return ""
 
 
-def setback(lab: Lab) -> str:
+def setback(lab: Lab, *, is_file: bool = False) -> str:
     """Say where earlier code has earned more than the code that was judged last, or return ""."""
     better = _better_code(lab)
     if better is None:
@@ -113,10 +114,28 @@ def setback(lab: Lab) -> str:
     caveat = ""
     if any(score.is_rare or score.version != better.version for score in last_scores):
         caveat = " It faced other runs, so it may have the same bug."
+    advice = "To get it back, open “Earlier code” in the lab's check."
+    if is_file:
+        advice = f"It is in `{short_path(folder(lab) / better.file_name, lab.root)}`."
     return (
         f"Your earlier code, with {better.points:g} points, earned more in {losses}.{caveat} "
-        "To get it back, open “Earlier code” in the lab's check."
+        f"{advice}"
     )
+
+
+def better_file(lab: Lab) -> Path | None:
+    """Return the file of the kept program that has earned more than the last one, if any has."""
+    better = _better_code(lab)
+    return None if better is None else folder(lab) / better.file_name
+
+
+def note_result(lab: Lab, file: Path, result: ExerciseResult, *, is_deep: bool) -> None:
+    """Update the record of a kept file that has been judged again."""
+    shares = {part.name: scores.share_of(part) for part in scores.scored_parts(result)}
+    for old in _kept_programs(lab):
+        if old.file_name == file.name:
+            new = replace(old, shares=shares, version=mark_version(lab.name), is_deep=is_deep)
+            progress.save(_updated(old, new))
 
 
 def earlier_code(lab: Lab) -> tuple[EarlierCode, ...]:
@@ -125,7 +144,7 @@ def earlier_code(lab: Lab) -> tuple[EarlierCode, ...]:
         return ()
     files = {}
     if best := _better_code(lab) or _best(_kept_programs(lab)):
-        file = _folder(lab) / best.file_name
+        file = folder(lab) / best.file_name
         files[f"Your code with {best.points:g} points, from `{short_path(file, lab.root)}`"] = file
     files["The starter"] = lab.folder / STARTER_FILE
 
@@ -199,15 +218,20 @@ def _describe_losses(kept: KeptCode, shares: Shares) -> str:
     return join_names(labels) if len(labels) <= MAX_NAMED_PARTS else f"{len(losses)} parts"
 
 
-def _folder(lab: Lab) -> Path:
+def folder(lab: Lab) -> Path:
     """Return the folder of the kept code. Learners who share a course's folder each have one."""
     return Path(os.environ.get(progress.FOLDER_VARIABLE) or lab.root) / MY_CODE / lab.name
+
+
+def working_file(lab: Lab) -> Path:
+    """Return the source file that `labkit check` uses if it is given none."""
+    return folder(lab).with_name(f"{lab.name}{source_file.SUFFIX}")
 
 
 def _kept_programs(lab: Lab) -> list[KeptCode]:
     """Return the records of the kept programs whose files the learner has not deleted."""
     records = [kept for kept in progress.load_all(KeptCode) if kept.name == lab.name]
-    return [kept for kept in records if (_folder(lab) / kept.file_name).is_file()]
+    return [kept for kept in records if (folder(lab) / kept.file_name).is_file()]
 
 
 def _labels(exercise: Exercise) -> dict[str, str]:

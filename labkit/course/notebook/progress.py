@@ -26,6 +26,8 @@ from labkit.course.program.kernel import is_notebook
 
 FOLDER = ".progress"
 FOLDER_VARIABLE = "LABKIT_PROGRESS"  # an environment variable that names another folder
+# Globals that are not a notebook's have this variable if they stand for a learner's own work.
+RECORDING_VARIABLE = "_labkit_records_progress"
 
 
 class Record(msgspec.Struct, frozen=True, kw_only=True):
@@ -106,14 +108,17 @@ _warned_folders: set[Path] = set()
 def record_step(name: str, passed: bool, notebook: Container[str]) -> None:
     """Record the verdict on a step. A step that has passed once stays passed."""
     if passed:
-        save_if_in_notebook(PassedStep(name=name), notebook)
+        save_if_learners(PassedStep(name=name), notebook)
 
 
-def save_if_in_notebook(record: Record, namespace: Container[str]) -> None:
-    """Store a record if these are the globals of a notebook, and print any warning."""
-    if not is_notebook(namespace):
-        return  # an audit or a test is not a learner's progress
-    if warning := save(record):
+def is_learners(namespace: Container[str]) -> bool:
+    """Return whether these are the globals of a learner's work, and not of an audit or a test."""
+    return is_notebook(namespace) or RECORDING_VARIABLE in namespace
+
+
+def save_if_learners(record: Record, namespace: Container[str]) -> None:
+    """Store a record if these are the globals of a learner's work, and print any warning."""
+    if is_learners(namespace) and (warning := save(record)):
         print(warning)
 
 

@@ -1,16 +1,20 @@
-"""Finds the code that a learner has saved in a lab, for use in another notebook."""
+"""Finds the code that a learner has saved in a lab, for use in another notebook or file."""
 
 from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any
 
 from labkit.catalog import CourseError, Lab
-from labkit.course.files import sealed
 from labkit.course.files.work import short_path
+from labkit.course.notebook import kept_code, progress
+from labkit.course.notebook.file_session import checked_files
 from labkit.course.notebook.open_file import notebooks_of
+from labkit.course.program import source_file
 from labkit.course.program.assembly import Program, read_notebook, saved_program
 from labkit.course.program.starter import Starter, count_gaps
 
@@ -21,7 +25,7 @@ class SavedAnswer:
 
     Attributes:
         program: The lab's given code, and the classes that the learner has written.
-        origin: The notebook from which the code comes, in words for the learner.
+        origin: The notebook or file from which the code comes, in words for the learner.
         unwritten: For each of the other classes, why there is no code that could be used.
     """
 
@@ -33,22 +37,47 @@ class SavedAnswer:
 def saved_answer(lab: Lab, names: Sequence[str]) -> SavedAnswer:
     """Return the learner's versions of some classes, whatever their score.
 
-    The lab's notebook may have been renamed, moved or copied. Of several that contain work on
-    these classes, the one that was saved last is used.
+    The lab's notebook may have been renamed, moved or copied, and there may be source files. Of
+    several that contain work on these classes, the one that was saved last is used.
     """
-    files = [lab.solved] if sealed.solved() else notebooks_of(lab, reported=None)
-    files.sort(key=os.path.getmtime, reverse=True)
-    answers = [_answer_in(file, lab, names) for file in files or [lab.notebook]]
+    answers = [_answer_in(file, lab, names) for file in _saved_files(lab) or [lab.notebook]]
     with_work = [answer for answer in answers if answer.program.own]
     if len(with_work) > 1:
         return replace(with_work[0], origin=f"{with_work[0].origin} (the copy that you saved last)")
     return with_work[0] if with_work else answers[0]
 
 
+def saved_work(lab: Lab, names: Sequence[str]) -> tuple[Path, Program] | None:
+    """Return the last saved file with any work on a lab, however unfinished, and its program."""
+    for file in _saved_files(lab):
+        with suppress(OSError, CourseError):
+            program = saved_program(lab, names, read_saved(file, lab))
+            if program.compile_errors or not Starter.of(lab).is_all_of(program.own):
+                return file, program
+    return None
+
+
+def read_saved(file: Path, lab: Lab) -> dict[str, Any]:
+    """Read a notebook, or a source file as one. Raises `OSError` or `CourseError`."""
+    if file.suffix.lower() == source_file.SUFFIX:
+        return source_file.as_notebook(file.read_bytes(), short_path(file, lab.root))
+    return read_notebook(file.read_bytes())
+
+
+def _saved_files(lab: Lab) -> list[Path]:
+    """Return the learner's notebooks and source files of a lab, the last saved first."""
+    is_solved_notebook = not progress.is_kept()
+    if is_solved_notebook and lab.solved.is_file():  # One solved notebook builds on another.
+        return [lab.solved]
+    source_files = {kept_code.working_file(lab).resolve(), *checked_files(lab)}
+    files = [*notebooks_of(lab, reported=None), *sorted(filter(Path.is_file, source_files))]
+    return sorted(files, key=os.path.getmtime, reverse=True)
+
+
 def _answer_in(file: Path, lab: Lab, names: Sequence[str]) -> SavedAnswer:
     origin = short_path(file, lab.root)
     try:
-        notebook = read_notebook(file.read_bytes())
+        notebook = read_saved(file, lab)
     except (OSError, CourseError):
         reason = f"{origin} cannot be read" if file.exists() else f"you have no {origin}"
         return SavedAnswer(program=Program(), origin=origin, unwritten=dict.fromkeys(names, reason))
@@ -66,7 +95,7 @@ def _why_unwritten(name: str, program: Program, starter: Starter) -> str:
     if program.compile_errors:
         return program.compile_errors[0]
     if program.missing:
-        return f"no cell defines {name}"
+        return f"{name} is not defined" if program.is_file else f"no cell defines {name}"
     source = "\n\n".join(program.own)
     if count_gaps(source):
         return f"{name} still has gaps to fill"

@@ -1,6 +1,7 @@
-"""Finds each student's notebook in the downloads. `layouts` says whose each file is."""
+"""Finds each student's notebook or source file in the downloads. `layouts` says whose it is."""
 
 import io
+import math
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
@@ -10,18 +11,18 @@ from typing import Any
 
 from labkit.catalog import Course, CourseError, Unit, cells
 from labkit.course.notebook.hand_in import progress_in
+from labkit.course.program import source_file
 from labkit.course.program.assembly import lab_of, python_of, read_notebook
 from labkit.course.program.unit_outline import UnitRecognizer, unit_of_cell
 from labkit.errors import LabkitError
 from labkit.grade.grades import Submission
-from labkit.grade.submissions.answers import BlankAssignment
+from labkit.grade.submissions.answers import BlankAssignment, has_other_code
 from labkit.grade.submissions.archives import File, UnreadableFile, members, on_disk
 from labkit.grade.submissions.layouts import Upload, file_stem, is_download, uploads_in
 from labkit.grade.submissions.roster import Roster
 
 NON_NOTEBOOK_SUFFIXES = (
     ".pdf",
-    ".py",
     ".html",
     ".htm",
     ".docx",
@@ -36,6 +37,9 @@ NON_NOTEBOOK_SUFFIXES = (
 MAX_LISTED_FILES = 5  # in a message
 # A student's folder may also hold a released answer, or a notebook that the staff has returned.
 STAFF_FILE = re.compile(r"/(solutions/(labs/)?\w+|[Ff]eedback[^/]*)/[^/]+$")
+KEPT_FILE = re.compile(r"kept-(\d{1,9})-[0-9a-f]{6}[^/]*$")  # with its number
+# What messages call a source file. Its real name may contain the student's.
+FILE_LABEL = "your file"
 
 Notebook = dict[str, Any]
 
@@ -76,6 +80,17 @@ class Candidate:
     unit: str = ""
     error: str = ""
 
+    @property
+    def is_source_file(self) -> bool:
+        """Whether it has been read as a Python file."""
+        return bool(source_file.file_label(self.notebook))
+
+    @property
+    def recency(self) -> float:
+        """Orders the code that labkit has kept, and puts the file being worked on after it."""
+        kept = KEPT_FILE.search(self.path)
+        return int(kept[1]) if kept else math.inf
+
 
 def collect(
     sources: Sequence[Path],
@@ -113,9 +128,11 @@ def collect(
         unassigned += [_describe(upload) for upload in uploads if upload.problem]
 
         candidates: list[Candidate] = []
+        file_counts = Counter((upload.student, upload.assignment) for upload in uploads)
         for upload in uploads:
             if upload.student:
-                candidates += read_notebooks(upload, labs, recognizer)
+                is_alone = file_counts[upload.student, upload.assignment] == 1
+                candidates += read_notebooks(upload, labs, recognizer, is_alone=is_alone)
         lab = lab or _lab_of(source, candidates, labs)
         blank = BlankAssignment(course, lab)
         for student, files in _files_by_student(source, candidates, lab).items():
@@ -204,14 +221,24 @@ def _describe(upload: Upload) -> str:
 
 
 def read_notebooks(
-    upload: Upload, labs: Sequence[str], recognizer: UnitRecognizer
+    upload: Upload, labs: Sequence[str], recognizer: UnitRecognizer, *, is_alone: bool
 ) -> Iterator[Candidate]:
-    """Yield an upload's notebook, or each of those in it if it is a zip."""
+    """Yield an upload's notebook or source file, or each of those in it if it is a zip.
+
+    Args:
+        upload: The upload.
+        labs: The names of the course's assignments.
+        recognizer: Recognizes the units' own notebooks.
+        is_alone: Whether it is the student's only file. A source file then needs no header line.
+    """
     path = str(upload.file.path)
     try:
         files = {path: upload.file}
         if upload.file.path.suffix.lower() == ".zip":
-            files = {f"{path}/{file.path}": file for file in _notebooks_in_zip(upload.file.read())}
+            data = upload.file.read()
+            all_files = list(members(io.BytesIO(data), len(data)))
+            is_alone = is_alone and len(all_files) == 1
+            files = {f"{path}/{file.path}": file for file in _notebooks_among(all_files)}
     except UnreadableFile as error:
         yield Candidate(upload=upload, path=path, error=str(error))
         return
@@ -219,7 +246,7 @@ def read_notebooks(
     for path, file in files.items():
         candidate = Candidate(upload=upload, path=path)
         try:
-            _read_into(candidate, file, recognizer)
+            _read_into(candidate, file, recognizer, is_alone)
         except (UnreadableFile, CourseError) as error:
             candidate.error = str(error)
         if not candidate.lab and file_stem(file.path.name) in labs:
@@ -227,9 +254,20 @@ def read_notebooks(
         yield candidate
 
 
-def _read_into(candidate: Candidate, file: File, recognizer: UnitRecognizer) -> None:
+def _read_into(
+    candidate: Candidate, file: File, recognizer: UnitRecognizer, is_alone: bool
+) -> None:
+    if file.path.suffix.lower() == source_file.SUFFIX and ".ipynb" not in file.path.name:
+        notebook = source_file.as_notebook(file.read(), FILE_LABEL)
+        if not (lab_of(notebook) or is_alone):  # A student's folder also has the checks.
+            raise UnreadableFile(
+                f"it is one of several files, and has no line `{source_file.header('NAME')}`"
+            )
+        candidate.notebook = notebook
+        candidate.lab = lab_of(notebook)
+        return
     if file.path.suffix.lower() in NON_NOTEBOOK_SUFFIXES and ".ipynb" not in file.path.name:
-        raise UnreadableFile("it is not a notebook (.ipynb)")
+        raise UnreadableFile("it is not a notebook (.ipynb) or a Python file (.py)")
     notebook = read_notebook(file.read())
     candidate.notebook = _without_outputs(notebook)
     candidate.lab = lab_of(notebook)
@@ -247,11 +285,10 @@ def _label_as_unit(candidate: Candidate, unit: Unit) -> None:
         raise UnreadableFile(f"it is the unit {unit.name}, which has no `points` in course.toml")
 
 
-def _notebooks_in_zip(data: bytes) -> list[File]:
-    files = members(io.BytesIO(data), len(data))
-    notebooks = [file for file in files if file.path.suffix == ".ipynb"]
+def _notebooks_among(files: Sequence[File]) -> list[File]:
+    notebooks = [file for file in files if file.path.suffix in (".ipynb", source_file.SUFFIX)]
     if not notebooks:
-        raise UnreadableFile("the zip holds no notebook")
+        raise UnreadableFile("the zip holds no notebook and no Python file")
     return notebooks
 
 
@@ -361,11 +398,13 @@ def _last_answer(
 ) -> tuple[Submission, Notebook]:
     """Choose one student's last answer to an assignment, and note the files with other code."""
 
-    def suitability(file: Candidate) -> tuple[bool, ...]:
+    def suitability(file: Candidate) -> tuple[float, ...]:
         is_readable = not error_in(file, lab)
         is_own = not STAFF_FILE.search(file.path)
+        is_answer = is_own and is_readable and blank.is_answered_in(file.notebook)
         return (
-            is_own and is_readable and blank.is_answered_in(file.notebook),
+            is_answer,
+            is_answer and not file.is_source_file,
             # If a blank copy counted instead, work that nobody has seen would get a zero.
             is_own and may_hide_answer(file, lab),
             is_readable,
@@ -375,17 +414,19 @@ def _last_answer(
             blank.has_draft_in(file.notebook),
             blank.is_changed_in(file.notebook),
             ".ipynb" in file.path,
+            file.recency,
         )
+
+    def has_other_answer(file: Candidate) -> bool:
+        if not file.is_source_file:
+            return ".ipynb" in file.path and file.notebook != answer.notebook
+        is_work = file is not answer and blank.has_draft_in(file.notebook)
+        return is_work and has_other_code(file.notebook, answer.notebook)
 
     files = sorted(files, key=lambda file: (suitability(file), file.upload.order, file.path))
     files = _with_units_joined(files, lab)
     answer = max(reversed(files), key=suitability)
-    other_paths = [
-        file.path
-        for file in files
-        if ".ipynb" in file.path and file.lab in ("", lab)
-        if file.notebook != answer.notebook
-    ]
+    other_paths = [file.path for file in files if file.lab in ("", lab) and has_other_answer(file)]
     submission = Submission(
         student=answer.upload.student,
         name=answer.upload.name,

@@ -54,6 +54,15 @@ def test_the_given_parts_stay_where_the_learner_has_written_none(copy: Course) -
     assert "Store is still the starter" in mine.text and "has no lab dropped" in mine.text
 
 
+def test_a_solved_notebook_builds_on_the_solved_notebooks(copy: Course, monkeypatch) -> None:
+    for name in ("replicated-store", "raft-log"):
+        shutil.copy(STOCK.lab(name).notebook, copy.lab(name).notebook)
+        shutil.copytree(STOCK.lab(name).solved.parent, copy.lab(name).solved.parent)
+    monkeypatch.chdir(copy.lab("replicated-store").solved.parent)
+    mine = MySystem("replicated-store", Raft="raft-log")
+    assert "Raft: yours. From solutions/labs/raft_log/raft-log.ipynb.\n" in mine.text
+
+
 def test_unfinished_code_is_used_unless_the_given_part_is_asked_for(copy: Course) -> None:
     answer(copy, "raft-log")
     replace_in(copy.lab("rpc").notebook, "self.data = {}", "self.data = dict()")

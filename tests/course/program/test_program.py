@@ -239,7 +239,7 @@ def test_a_note_tells_cells_with_the_same_long_first_line_apart() -> None:
 
 
 def test_an_import_of_a_file_beside_the_notebook_is_refused() -> None:
-    with pytest.raises(CourseError, match="imports bench, a file outside the notebook"):
+    with pytest.raises(CourseError, match="imports bench, which is another file"):
         run_program(program("import bench", uses("bench")))
 
 

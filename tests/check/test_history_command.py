@@ -1,4 +1,4 @@
-"""`labkit check`: its exit status, text output and JSON output."""
+"""`labkit history`: its exit status, text output and JSON output."""
 
 import json
 
@@ -14,7 +14,7 @@ READ = '{"process": 1, "type": "invoke", "f": "read"}'
 
 
 def run(*arguments):
-    return CliRunner().invoke(main, ["check", *map(str, arguments)])
+    return CliRunner().invoke(main, ["history", *map(str, arguments)])
 
 
 @pytest.fixture
@@ -94,9 +94,9 @@ def test_a_missing_file_is_bad_input(tmp_path):
 
 def test_a_history_may_come_from_the_standard_input():
     given = f"{READ}\n{READ.replace('invoke', 'ok')}"
-    result = CliRunner().invoke(main, ["check", "-", "--model", "kv"], input=given)
+    result = CliRunner().invoke(main, ["history", "-", "--model", "kv"], input=given)
     assert result.exit_code == 0 and "holds" in result.stdout
-    result = CliRunner().invoke(main, ["check", "-", "--model", "kv"], input="{")
+    result = CliRunner().invoke(main, ["history", "-", "--model", "kv"], input="{")
     assert result.exit_code == 3 and "standard input, line 1: invalid JSON" in result.stderr
 
 
@@ -127,9 +127,3 @@ def test_an_initial_value_can_be_given(tmp_path):
     parse_history("b:rx=0 a:wx=1 b:rx=1").save(tmp_path / "h.jsonl")
     assert run(tmp_path / "h.jsonl", "--model", "kv").exit_code == 1
     assert run(tmp_path / "h.jsonl", "--model", "kv", "--initial", "0").exit_code == 0
-
-
-@pytest.mark.parametrize("arguments", ["rpc.ipynb", "rpc", "--model kv exercises/rpc/rpc.ipynb"])
-def test_a_notebook_is_referred_to_submit(arguments):
-    result = run(*arguments.split())
-    assert result.exit_code == 3 and 'submit("rpc")' in result.output

@@ -1,0 +1,201 @@
+"""`labkit check LAB [FILE]`: a lab in a source file has the track and the records of a notebook."""
+
+import os
+import runpy
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from labkit import LabkitError
+from labkit.authoring.labs import load
+from labkit.catalog import Lab, cells
+from labkit.course import check
+from labkit.course.notebook import kept_code, terminal
+from labkit.course.program import source_file
+from labkit.course.program.assembly import read_notebook, saved_program
+from labkit.explore.runs.repeatability import HASH_SEED
+from labkit.grade.submissions.answers import BlankAssignment
+from tests.harness.courses import labkit, replace_in
+from tests.harness.staged_lab import (
+    CLASSES,
+    GIVEN,
+    Student,
+    class_source,
+    new_student,
+    recorded_shares,
+    write_lab,
+)
+from tests.harness.suites import COURSE
+
+FILE = Path("my-code", "first.py")
+
+
+@pytest.fixture(scope="module")
+def lab(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Lab:
+    return write_lab(tmp_path_factory.mktemp("staged") / "course")
+
+
+@pytest.fixture(autouse=True)
+def _in_this_process(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONHASHSEED", HASH_SEED)
+    monkeypatch.setattr(sys, "path", list(sys.path))
+
+
+@pytest.fixture
+def student(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> Iterator[Student]:
+    monkeypatch.chdir(lab.root)
+    blank_notebook = lab.notebook.read_bytes()
+    with new_student(lab) as new:
+        yield new
+    lab.notebook.write_bytes(blank_notebook)
+
+
+def write(*bugs: str, file: Path = FILE) -> Path:
+    file.parent.mkdir(exist_ok=True)
+    classes = [class_source(name, bugs) for name in CLASSES]
+    file.write_text("\n\n".join([source_file.header("first"), GIVEN, *classes]) + "\n")
+    return file
+
+
+def test_the_starter_is_written_once_and_erases_no_points(student: Student) -> None:
+    student.write()
+    student.check()
+    shares = recorded_shares()
+
+    result = labkit("check", "first")
+    assert result.exit_code == 1 and "It contains the starter" in result.output
+    assert recorded_shares() == shares and set(shares.values()) == {1}
+    FILE.write_text("mine = (")
+    assert labkit("check", "first").exit_code == 2 and FILE.read_text() == "mine = ("
+
+
+def test_the_file_begins_with_the_work_in_the_saved_notebook(student: Student) -> None:
+    student.write("safe wrong")
+    student.save()
+    result = labkit("check", "first")
+    assert "your code from exercises/first/first.ipynb" in result.output
+    assert "the bug is safe wrong" in result.output
+    assert runpy.run_path(str(FILE))["Server"]
+
+
+def test_a_failure_has_its_task_and_a_page_and_a_pass_is_recorded_and_kept(student) -> None:
+    write("safe wrong")
+    result = labkit("check", "first")
+    assert result.exit_code == 1 and "This is task 2" in result.output
+    assert "`labkit check first my-code/first.py --stage 3`" in result.output
+    page = kept_code.folder(student.lab) / terminal.PAGE
+    assert page.resolve().as_uri() in result.output
+    for text in ("he bug is safe wrong", "This is hint 2", 'id="Stage-4:-Four"'):
+        assert text in page.read_text("utf-8")
+
+    write()
+    assert labkit("check", "first").exit_code == 0
+    assert set(recorded_shares().values()) == {1}
+    *_, kept_file = sorted(page.parent.glob("kept-*"))
+    assert labkit("check", "first", kept_file, "--submit").exit_code == 0
+
+
+@pytest.mark.parametrize("bugs", [(), ("safe wrong",), ("lean costly", "quiet wrong")])
+@pytest.mark.parametrize(
+    "options", ["", "--stage 3", "--all-parts", "--part safe", "--seed 1", "--seeds 2", "--submit"]
+)
+def test_no_message_speaks_of_cells_or_calls(bugs, options: str, student: Student) -> None:
+    write(*bugs)
+    labkit("check", "first")  # The second check also notes that the code is unchanged.
+    result = labkit("check", "first", *options.split())
+    assert result.exit_code in (0, 1)
+    output = result.output.replace(str(student.lab.root), "")
+    assert not [word for word in ("cell", "notebook", "check(", "=True", "why(") if word in output]
+
+
+def test_a_file_of_another_lab_is_refused(student: Student) -> None:
+    replace_in(write(), "lab: first", "lab: second")
+    result = labkit("check", "first")
+    assert result.exit_code == 2 and "`# labkit lab: first`" in result.output
+
+
+def test_an_assertion_fails_with_the_report(student: Student, capsys) -> None:
+    assert check("first", write())
+    with pytest.raises(AssertionError):
+        assert check("first", write("safe wrong"))
+    assert "the bug is safe wrong" in capsys.readouterr().err
+
+
+def test_a_script_that_checks_itself_is_assembled_as_the_grader_would(student: Student) -> None:
+    FILE.parent.mkdir()
+    FILE.write_text(
+        f"{GIVEN}\nfrom labkit.protocols.raft import Raft as Server\ncheck('first', part='lean')"
+    )
+    with pytest.raises(LabkitError, match=r"imports labkit\.protocols\.raft"):
+        runpy.run_path(str(FILE))
+
+
+@pytest.mark.parametrize(
+    ("kept_bugs", "file"),
+    [((), "my-code/first/kept-1-"), (("lean rare", "safe rare"), "exercises/first/first.ipynb")],
+)
+def test_submit_names_kept_code_only_if_it_still_earns_more(kept_bugs, file, student) -> None:
+    student.write(*kept_bugs)
+    student.check()
+    student.write("quiet wrong")
+    student.save()
+    result = student.submit()
+    assert result.texts("note")[0].startswith(f"hand in the file {file}")
+    assert result.score == sum(recorded_shares().values()) * 2  # They remain the notebook's.
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_the_command_restarts_itself_with_the_graders_hash_seed(student: Student) -> None:
+    replace_in(write("safe wrong"), "class Server", "SALT = print(hash('a'))\n\nclass Server")
+    replace_in(FILE, "self.bugs =", "self.salt = SALT\n        self.bugs =")
+
+    def run(*arguments: str, seed: str) -> subprocess.CompletedProcess[str]:
+        environment = {**os.environ, "PYTHONHASHSEED": seed}
+        command = [sys.executable, *arguments]
+        return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+
+    process = run("-m", "labkit", "check", "first", seed="7")
+    assert process.returncode == 1, process.stderr
+    assert process.stdout.startswith(run("-c", "print(hash('a'))", seed=HASH_SEED).stdout)
+
+
+# --- The stock labs
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("stock_lab", COURSE.labs, ids=lambda lab: lab.name)
+def test_a_stock_labs_file_is_blank_at_first_and_can_hold_the_reference(stock_lab: Lab) -> None:
+    names = load(stock_lab.name).nodes
+    blank = BlankAssignment(COURSE, stock_lab.name)
+    if not stock_lab.builds_on:
+        file = kept_code.working_file(stock_lab)
+        terminal.create_source_file(stock_lab, file)
+        starter = source_file.as_notebook(file.read_bytes(), "file")
+        assert not blank.is_changed_in(starter)
+        assert not saved_program(stock_lab, names, starter).missing
+        assert 'id="Hand-it-in"' in terminal.write_page(stock_lab, "").read_text("utf-8")
+
+    code_cells = cells.read_cells(stock_lab.solved, "code")
+    reference = "\n\n".join(cells.source_of(cell) for cell in code_cells if cells.solved_role(cell))
+    answer = source_file.as_notebook(reference.encode(), "file")
+    solved = saved_program(stock_lab, names, read_notebook(stock_lab.solved.read_bytes()))
+    assert blank.is_answered_in(answer)
+    assert saved_program(stock_lab, names, answer).digest == solved.digest
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_lab_continues_the_file_that_was_saved_last() -> None:
+    election = COURSE.lab("raft-election")
+    result = labkit("check", "raft-log")
+    assert result.exit_code == 2 and "run `labkit check raft-election`" in result.output
+
+    file = kept_code.working_file(election)
+    terminal.create_source_file(election, file)
+    replace_in(file, "0.150, 0.300", "0.151, 0.300")
+    result = labkit("check", "raft-log")
+    assert result.exit_code == 1 and f"from {file.resolve()}" in result.output
+    continued = kept_code.working_file(COURSE.lab("raft-log")).read_text("utf-8")
+    assert "0.151" in continued and continued.count("# labkit lab:") == 1

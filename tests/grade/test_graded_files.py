@@ -1,0 +1,121 @@
+"""A source file is collected and graded like a notebook, with the verdict that its check gave."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from labkit.catalog import current_course
+from labkit.course.program.source_file import header
+from labkit.explore.runs.repeatability import HASH_SEED
+from labkit.grade.grades import Job
+from labkit.grade.gradescope.autograder import find_notebook
+from labkit.grade.judging import grader
+from labkit.grade.sandboxing.sandbox import probe
+from labkit.grade.submissions.collect import Collection, collect
+from tests.grade import echo
+from tests.grade.submissions.test_collect import zipped
+from tests.harness.courses import labkit
+
+pytestmark = pytest.mark.usefixtures("echo_course")
+
+HEAD = f"{header('echo')}\n{echo.GIVEN}"
+GOOD = HEAD + echo.SOLUTION
+OTHER = GOOD.replace("0.5", "0.6")
+MAIN_BLOCK = 'SHIFT = 0\nif __name__ == "__main__":\n    SHIFT = 1\n'
+
+
+def collected(folder: Path, files: dict[str, bytes]) -> Collection:
+    for name, content in files.items():
+        (folder / "ann" / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / "ann" / name).write_bytes(content)
+    (folder / "bob.py").write_text(GOOD)  # Otherwise Ann's folder might be that of the class.
+    return collect([folder], current_course(), lab="echo")
+
+
+def with_reply(expression: str, preamble: str = "") -> bytes:
+    return (HEAD + preamble + echo.SOLUTION.replace("msg.items[0].n", expression)).encode()
+
+
+# Each file, with the exit status of its check, and words from the messages of check and grader.
+FILES = {
+    "correct": (GOOD.encode(), 0, ""),
+    "wrong": (with_reply("msg.items[0].n % 100"), 1, ""),
+    "edited given code": (GOOD.replace("    n: int", "    n: int  # edited").encode(), 0, ""),
+    "main block": (with_reply("msg.items[0].n + SHIFT", MAIN_BLOCK), 0, ""),
+    "UTF-16": (GOOD.encode("utf-16"), 0, ""),
+    "Latin-1": (f"# Zoë\n{GOOD}".replace("\n", "\r\n").encode("latin-1"), 0, ""),
+    "empty": (b"", 2, "does not define Echo"),
+    "syntax error": (f"{GOOD}\nx = (".encode(), 2, "does not compile: '(' was never closed"),
+    "forbidden import": (with_reply("raft", "from labkit.protocols import raft"), 2, "protocols"),
+    "file beside it": (with_reply("beside.N", "import beside"), 2, "beside"),
+    "file beside it, in a method": (
+        GOOD.replace("        return Answer", "        import beside; return Answer").encode(),
+        2,
+        "beside",
+    ),
+}
+
+
+@pytest.mark.usefixtures("sandbox")
+@pytest.mark.parametrize("case", FILES)
+def test_the_check_and_the_grader_agree(case: str, tmp_path: Path, monkeypatch) -> None:
+    content, status, words = FILES[case]
+    monkeypatch.setenv("PYTHONHASHSEED", HASH_SEED)
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    notebook = collected(tmp_path, {"mine.py": content}).notebooks["ann"]
+    job = Job("echo", notebook, echo.SEEDS.secret("echo"))
+    verdict, page = echo.with_page(grader.grade(job, probe(None), echo.SHORT))
+
+    (tmp_path / "ann" / "beside.py").write_text("N = 1")
+    result = labkit("check", "echo", tmp_path / "ann" / "mine.py", "--all-parts")
+    assert result.exit_code == status, result.output
+    assert words in result.output and words in verdict.message
+    if status == 2:
+        assert verdict.score is None
+    else:
+        assert f": {verdict.score:g} of 4 points" in result.output
+    assert ("labkit check echo my-code/echo.py --part" in page) == (case == "wrong") or status == 2
+
+
+# The files of one student, of which the first counts, and those that the review lists besides.
+HAND_INS = {
+    "an only file needs no header": ({"a.py": "headless"}, []),
+    "the checks are no answer": ({"z.py": "good", "checks.py": "headless"}, []),
+    "a blank notebook gives way": ({"a.py": "good", "echo.ipynb": "blank"}, ["echo.ipynb"]),
+    "a starter gives way": ({"kept-1-aaaaaa.py": "good", "echo.py": "starter"}, []),
+    "the notebook counts": ({"a.ipynb": "solved", "echo.py": "other"}, ["echo.py"]),
+    "the same code is not listed": ({"echo.ipynb": "solved", "echo.py": "good"}, []),
+    "kept code is older": ({"a.py": "good", "kept-1-aaaaaa.py": "other"}, ["kept-1-aaaaaa.py"]),
+    "the last record": ({"kept-10-aaaaaa.py": "good", "kept-9-aaaaaa.py": "good"}, []),
+}
+
+
+def contents(kinds: dict[str, str]) -> dict[str, bytes]:
+    lab = current_course().lab("echo")
+    content_of = {
+        "good": GOOD.encode(),
+        "other": OTHER.encode(),
+        "headless": echo.SOLUTION.encode(),
+        "starter": f"{HEAD}\n{(lab.folder / 'starter.txt').read_text()}".encode(),
+        "blank": lab.notebook.read_bytes(),
+        "solved": lab.solved.read_bytes(),
+    }
+    return {name: content_of[kind] for name, kind in kinds.items()}
+
+
+@pytest.mark.parametrize("case", HAND_INS)
+def test_the_right_file_counts_in_a_folder_a_zip_and_gradescope(case: str, tmp_path: Path) -> None:
+    kinds, others = HAND_INS[case]
+    files = contents(kinds)
+    for name, hand_in in {"folder": files, "zip": {"all.zip": zipped(files)}}.items():
+        submission = collected(tmp_path / name, hand_in).submissions["ann"]
+        assert (Path(submission.file).name, submission.error) == (next(iter(files)), "")
+        assert [Path(path).name for path in submission.others] == others
+    chosen = find_notebook(tmp_path / "folder" / "ann", current_course(), "echo")
+    assert chosen.name == next(iter(files))
+
+
+def test_none_of_several_files_without_a_header_counts(tmp_path: Path) -> None:
+    files = contents({"echo.py": "headless", "checks.py": "headless"})
+    assert "has no line `# labkit lab:" in collected(tmp_path, files).submissions["ann"].error
