@@ -23,7 +23,7 @@ from labkit.check import (
     encoded_size,
 )
 from labkit.check.runs.names import Kind, is_of_kind
-from labkit.engine.trace.descriptions import brief
+from labkit.engine.trace.descriptions import brief, join_names
 from labkit.errors import LabkitError
 from labkit.explore.runs.properties import REQUIRED_ATTRIBUTES
 
@@ -70,11 +70,20 @@ def shows_attributes(
                 continue
             if name in step.after:
                 text = f"{step.node}'s {name} is {brief(repr(value))}"
+                fact = text
             else:
-                text = f"{step.node} has no {name}"
+                missing = [
+                    f"`{other}`"
+                    for other, other_type in types.items()
+                    if other not in step.after and not _has_type(None, other_type)
+                ]
+                attributes = "attribute" if len(missing) == 1 else "attributes"
+                text = f"{step.node} lacks the {attributes} {join_names(missing)}"
+                verb = "runs start() without setting" if step.cause == "boot" else "deletes"
+                fact = f"{step.node} {verb} `self.{name}`"
             hint = f"The checks read {names}. Set them in start"
             return Violation(
-                text, [step.node], hint, diagnosis=name, evidence=[cite(step, text, attribute=name)]
+                text, [step.node], hint, diagnosis=name, evidence=[cite(step, fact, attribute=name)]
             )
         return None
 
@@ -86,6 +95,22 @@ def _has_type(value: Any, expected_type: type | tuple[type, ...]) -> bool:
     if expected_type is int and isinstance(value, bool):
         return False
     return isinstance(value, expected_type)
+
+
+def _cite_stalled_call(past: Past, call: Call, cause: Cause) -> list[Evidence]:
+    """Cite an unanswered call, the cause of that, and where the call's request is stuck.
+
+    A report has little room, so the generic facts about the request come last. They are left out
+    at the steps of which the cause speaks already.
+    """
+    waiting, *stall = cite_stall(past, call)
+    explained_ends = {
+        step.seq
+        for fact in cause.evidence
+        for step in past.steps(fact.node)
+        if step.first <= fact.seq <= step.seq
+    }
+    return [waiting, *cause.evidence, *(fact for fact in stall if fact.seq not in explained_ends)]
 
 
 def requests_answered(
@@ -121,9 +146,9 @@ def requests_answered(
 
     def no_reply_violation(past: Past, call: Call, text: str) -> Violation:
         cause = explain(past, call) or Cause("no-reply")
-        # The stall can take up all the room, so what the lab has found comes first.
-        evidence = [*cause.evidence, *cite_stall(past, call)]
-        return cause.violation(text, [call.client, call.node], evidence)
+        evidence = _cite_stalled_call(past, call, cause)
+        nodes = [call.client, call.node]
+        return Violation(text, nodes, cause.hint, cause.diagnosis, evidence=evidence)
 
     @rule.on_request(*kinds)
     def _start_deadline(past: Past, call: Call) -> None:
