@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from contextlib import redirect_stdout
 from operator import attrgetter
 from pathlib import Path
@@ -18,8 +19,8 @@ from unittest import mock
 
 from IPython.core.interactiveshell import InteractiveShell
 
-from labkit.authoring.labs import load
 from labkit.authoring.mutation import MutationSuite
+from labkit.authoring.parts import Adversary
 from labkit.authoring.variants import patched
 from labkit.catalog import Lab, current_course
 from labkit.course.notebook.track_page import TrackPage
@@ -36,23 +37,23 @@ class Round(NamedTuple):
 
 
 def measure(rounds: int) -> None:
-    """Print the slowest rounds of each staged lab. Its stages take the place of `rounds`."""
+    """Print the slowest rounds of each lab. Its stages take the place of `rounds`."""
     subprocess.run([sys.executable, "-m", "bench.stages"], cwd=ROOT, check=True)
 
 
 def _print_table(names: list[str]) -> None:
     print("Each lab's slowest rounds, in processor seconds until the report and the cell's end.")
     print("A passing round includes the next stage, or the adversary after the last one.")
+    print("A lab without stages counts as one stage, from its starter to its reference.")
     print("The baseline is the time of all scripted runs of the reference.")
     print(f"{'':18} {'failing':>20} {'passing':>20}")
     headings = f"{'stage':>6} {'report':>6} {'end':>6}"
     print(f"{'lab':18} {headings} {headings} {'baseline':>9}")
     course = current_course()
     for lab in [course.lab(name) for name in names] or course.labs:
-        if load(lab.name).stages:
-            failing, passing = _rounds(lab)
-            columns = f"{_slowest(failing)} {_slowest(passing)}"
-            print(f"{lab.name:18} {columns} {_baseline(lab):9.1f}", flush=True)
+        failing, passing = _rounds(lab)
+        columns = f"{_slowest(failing)} {_slowest(passing)}"
+        print(f"{lab.name:18} {columns} {_baseline(lab):9.1f}", flush=True)
 
 
 def _slowest(rounds: list[Round]) -> str:
@@ -70,13 +71,23 @@ def _rounds(lab: Lab) -> tuple[list[Round], list[Round]]:
 
     failing = []
     passing = []
-    for stage in range(1, len(load(lab.name).stages) + 1):
+    for stage, next_code in enumerate(_programs(lab, suite), start=1):
         _run(_edited(code))
         failing.append(_timed_check(call, stage))
-        code = patched(code, (lab.solved.parent / "stages" / f"{stage}.diff").read_text("utf-8"))
+        code = next_code
         _run(code)
         passing.append(_timed_check(call, stage))
     return failing, passing
+
+
+def _programs(lab: Lab, suite: MutationSuite) -> Iterator[str]:
+    """Yield the program after each stage."""
+    if not suite.exercise.stages:
+        yield suite.solution
+    code = suite.stub
+    for stage in range(1, len(suite.exercise.stages) + 1):
+        code = patched(code, (lab.solved.parent / "stages" / f"{stage}.diff").read_text("utf-8"))
+        yield code
 
 
 def _timed_check(call: str, stage: int) -> Round:
@@ -111,7 +122,7 @@ def _edited(code: str) -> str:
 def _baseline(lab: Lab) -> float:
     suite = MutationSuite.of_lab(lab.name)
     exercise = suite.exercise
-    scripted_names = [name for names in exercise.stages.values() for name in names]
+    scripted_names = [part.name for part in exercise.parts if not isinstance(part, Adversary)]
     start_time = time.process_time()
     exercise.only(*scripted_names).evaluate(suite.build(suite.solution))
     return time.process_time() - start_time
