@@ -128,7 +128,8 @@ def _why_follows_lower(past: Past, node: str, leader: str, highest: str) -> Caus
         *_cite_arrival(past, announcements[-1], " first"),
     ]
     has_stepped_down = past.state[leader]["leader"] != leader
-    pongs = past.received(node, "Pong", leader, since=past.now - RECENT_SECONDS)
+    recent_pongs = past.received(node, "Pong", leader, since=past.now - RECENT_SECONDS)
+    pongs = [pong for pong in recent_pongs if pong.step and pong.step.after["leader"] != leader]
     if has_stepped_down and pongs:
         hint = f"{fact}. {leader} is no longer the leader, but it still sends Pongs"
         pong = cite(pongs[-1], f"{leader} no longer leads, but still sends {node} a Pong")
@@ -147,7 +148,7 @@ def _why_leaderless(past: Past, node: str, highest: str) -> Cause:
         )
         answerer = answers[-1].sender
         evidence = [
-            *_cite_arrival(past, answers[-1], ", and sends no Election after that"),
+            *_cite_arrival(past, answers[-1], ", and sends no Election after this step"),
             *_cite_crash(past, answerer, f"{answerer} crashes after its Answer"),
         ]
         return Cause("waits-forever", hint, evidence)

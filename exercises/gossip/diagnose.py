@@ -219,8 +219,22 @@ def _may_carry(knowledge: Knowledge, message: Envelope, update: Update) -> bool:
     """Return whether a message causally follows an update, and mentions its element."""
     if not knowledge.possible_at.get(message.step, 0) & update.bit:
         return False
+    return _mentions(message, update.element)
+
+
+def _mentions(message: Envelope, element: int) -> bool:
     # In a trace, the keys of a dict are strings.
-    return message.contains(update.element) or message.contains(str(update.element))
+    return message.contains(element) or message.contains(str(element))
+
+
+def _cite_silence(past: Past, update: Update, node: str) -> list[Evidence]:
+    """Cite the reply to an update, if no message has mentioned its element to a replica since."""
+    reply = update.call.answer
+    if reply is None:
+        return []
+    if any(_mentions(message, update.element) for message in past.received(node, since=reply.time)):
+        return []
+    return [cite(reply, f"from here on, no message that mentions {update.element} reaches {node}")]
 
 
 def _blame_restart(past: Past, knowledge: Knowledge, node: str, element: int) -> Cause | None:
@@ -288,9 +302,7 @@ def why_behind(past: Past, knowledge: Knowledge, node: str, update: Update) -> C
         if message.dropped and _may_carry(knowledge, message, update)
     ]
     if not lost_messages:
-        text = f"from here on, no message that mentions {update.element} reaches {node}"
-        replies = [update.call.answer] if update.call.answer else []
-        return Cause("not-spread", evidence=[cite(reply, text) for reply in replies])
+        return Cause("not-spread", evidence=_cite_silence(past, update, node))
     last_message = lost_messages[-1]
     hint = (
         f"Replicas that may know of that update have mentioned {update.element} to {node}, but no "

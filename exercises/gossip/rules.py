@@ -414,7 +414,8 @@ def _cite_deadline(past: Past, add: Call, limit: float) -> list[Evidence]:
     ]
     late_count = len({reply.sender for reply in late_replies})
     text = (
-        f"after {limit:g} s, it is missing from at least {late_count} of {len(past.nodes)} replicas"
+        f"after {limit:g} s, at least {late_count} of {len(past.nodes)} replicas lack the element "
+        f"{element}"
     )
     return [cite(reply, text) for reply in late_replies[:1]]
 

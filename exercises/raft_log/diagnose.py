@@ -122,7 +122,7 @@ def minority_commit(past: Past, step: Step, holders: list[str]) -> Cause:
                 f"It acted on {reply.sender}'s reply from term {reply['term']}, "
                 "which describes a different log"
             )
-            text = f"{reply.sender} confirms index {reply['index']} in term {reply['term']}"
+            text = f"{reply.sender} replies with the index {reply['index']} in term {reply['term']}"
             return Cause("stale-reply", hint, [cite(reply.original or reply, text)])
         if reply["success"] and reply["index"] < step.after["commit_index"]:
             hint = (
@@ -153,11 +153,9 @@ def has_applied(past: Past, node: str, index: int) -> bool:
 def not_applied(past: Past, node: str, index: int) -> Cause:
     """Explain why a server has not applied a committed entry."""
     command = log_of(past, node)[index - 1]["command"]
-    commits = [
-        step
-        for step in past.steps(node, since=past.up.get(node, 0.0))
-        if step.after["commit_index"] >= index
-    ]
+    last_boot = past.boots(node)[-1]
+    steps_since_boot = [step for step in past.steps(node) if step.seq >= last_boot.seq]
+    commits = [step for step in steps_since_boot if step.after["commit_index"] >= index]
     text = f"{node} commits index {index}, but does not apply {command_in_words(command)}"
     facts = [cite(step, text, attribute="applied") for step in commits[:1]]
     facts += cite_entry(past, node, index)
@@ -200,14 +198,14 @@ def stalled(past: Past, leader: str, node: str, index: int) -> Cause:
 
 
 def cite_confirmations(past: Past, leader: str, index: int) -> list[Evidence]:
-    """Cite when a leader first learned from each follower that it holds an uncommitted index."""
+    """Cite the step in which a leader got each follower's first confirmation of an index."""
     facts: dict[str, Evidence] = {}
     for step in past.steps(leader):
         if step.message and _confirms(step.message, past.state[leader]["term"], index):
             follower = step.message.sender
             text = (
-                f"{leader} learns that {follower} holds index {index}. Its commit index is then "
-                f"{step.after['commit_index']}"
+                f"{leader} gets {follower}'s confirmation of index {index}. Its commit index is "
+                f"then {step.after['commit_index']}"
             )
             facts.setdefault(follower, cite(step, text, attribute="commit_index"))
     return list(reversed(facts.values()))
@@ -231,7 +229,7 @@ def cite_missing_copy(past: Past, leader: str, follower: str) -> list[Evidence]:
     step, message = (with_entries or appends)[-1]
     cargo = "a heartbeat, but never any entries"
     if with_entries:
-        cargo = f"its last entries, which follow index {message['previous_index']}"
+        cargo = f"{leader}'s entries after index {message['previous_index']}"
     length = len(step.after["log"] or [])
     outcome = f"ends at index {length}" if length else "is empty"
     text = f"{follower} gets {cargo}. Its log {outcome}"
@@ -264,7 +262,7 @@ def slow_takeover(past: Past, leader: str) -> Cause:
         "What can a leader append when no client sends a command?"
     )
     restarts = [cite(boot, f"{leader} restarts after a crash") for boot in past.boots(leader)[1:]]
-    no_entry = past.cite(leader, "role", f"It appends no entry in term {term}")
+    no_entry = past.cite(leader, "role", f"{leader} appends no entry in term {term}")
     confirmations = cite_confirmations(past, leader, len(log))
     return Cause("no-own-entry", hint, [no_entry, *confirmations[:1], *restarts[-1:]])
 

@@ -64,8 +64,6 @@ def cite_change(step: Step, attribute: str, outcome: str) -> Evidence:
     """Cite a step with what began it, and with what came of it for an attribute."""
     if step.message is not None:
         trigger = f"{step.node} gets {step.message.sender}'s {step.message.kind}"
-    elif step.cause == "boot" and step.time > 0:
-        trigger = f"{step.node} restarts"
     else:
         trigger = describe_step(step)
     return cite(step, f"{trigger}, and {outcome}", attribute=attribute)
@@ -266,7 +264,7 @@ def _votes_for_outdated_log(past: Past, step: Step) -> Violation | None:
     text = (
         f"{step.node} voted for {request.sender}, whose log ends at index {request['last_index']} "
         f"in term {request['last_term']}. "
-        f"Its own log ends at index {len(log)} in term {last_term(log)}"
+        f"{step.node}'s own log ends at index {len(log)} in term {last_term(log)}"
     )
     candidacy = (
         f"{request.sender} asks for votes. Its log ends at index {request['last_index']} in term "
@@ -727,7 +725,10 @@ def _not_applied_by_majority(past: Past, reply: Envelope, term: int) -> Violatio
     for node in [leader, *followers]:
         if not diagnose.has_applied(past, node, index):
             entry = describe_entry(log_of(past, leader), index)
-            text = f"{leader} accepted {entry} at {reply.time:.2f} s, but {node} has not applied it"
+            text = f"{leader} accepted {entry} at {reply.time:.2f} s"
+            if past.state[leader]["commit_index"] >= index:
+                text += " and has committed it"
+            text += f", but {node} has not applied it"
             cause = diagnose.stalled(past, leader, node, index)
             evidence = [*cause.evidence, *cite_entry(past, leader, index)]
             return cause.violation(text, [node, leader], evidence)
@@ -748,6 +749,16 @@ def _reset_rejections(past: Past, step: Step) -> None:
         past.memory.pop((leader, step.node), None)
 
 
+def _cite_rejection(rejections: list[Envelope], number: int) -> Evidence:
+    """Cite one of a follower's rejections, counted from 1."""
+    rejection = rejections[number - 1]
+    text = f"rejection {number} of {len(rejections)}: {rejection.sender} rejects entries"
+    request = rejection.cause
+    if request is not None and request.kind == "AppendEntries":
+        text += f" after index {request.fields.get('previous_index')}"
+    return cite(rejection.step or rejection, text)
+
+
 @fast_repair.on_send("Appended")
 def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
     leader = reply.receiver
@@ -763,24 +774,13 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
         f"{follower} has rejected {leader}'s entries {rejection_count} times, and its log is "
         "unchanged"
     )
-    rejections = [sent for sent in past.sent(follower, "Appended", leader) if not sent["success"]]
-    requests = [rejection.cause for rejection in rejections[-MAX_REJECTIONS:] if rejection.cause]
+    replies = [sent for sent in past.sent(follower, "Appended", leader) if sent.seq <= reply.seq]
+    rejections = [sent for sent in replies if not sent["success"]][-rejection_count:]
+    requests = [rejection.cause for rejection in rejections if rejection.cause]
     # The last two show how far the leader goes back after a rejection.
     evidence = [
-        cite(
-            rejection.step,
-            f"{follower} rejects entries after index {request.fields.get('previous_index')}",
-        )
-        for rejection in (rejections[-1], rejections[-2], rejections[-rejection_count])
-        if rejection.step is not None and (request := rejection.cause)
+        _cite_rejection(rejections, number) for number in (rejection_count, rejection_count - 1, 1)
     ]
-    # What the leader made of a rejection decides what it tries next.
-    arrivals = [
-        cite(step, f"{leader} gets a rejection with the index {rejection['index']}")
-        for step in past.steps(leader)
-        if (rejection := step.message) and rejection in rejections
-    ]
-    evidence += arrivals[-1:]
     positions = {hash_key(request.fields.get("previous_index")) for request in requests}
     hint = ""
     if 2 * len(positions) > len(requests):

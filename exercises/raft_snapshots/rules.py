@@ -173,7 +173,7 @@ def _moved_entry(past: Past, step: Step, leaders_log: list[Any]) -> Violation | 
             replace(fact, key=index - 1 - discarded_count)
             for fact in cite_entry(past, node, old_index, at=past.steps(node)[-2])
         ]
-        outcome = f"has {command} at index {index}, because `discarded` is {discarded_count}"
+        outcome = f"has {command} at index {index}, while `discarded` is {discarded_count}"
         return _wrong_log(past, step, text, Cause("moved", hint, origin), outcome)
     return None
 
@@ -453,7 +453,7 @@ def _log_too_long(past: Past, step: Step) -> Violation | None:
     )
     evidence = [
         cite(step, f"{step.node} applies index {last_applied}", attribute="log"),
-        cite(step, f"Its log still begins at index {step.after['discarded'] + 1}"),
+        cite(step, f"Its log then begins at index {step.after['discarded'] + 1}"),
         *_cite_compaction(past, step.node, step.seq),
     ]
     history = [

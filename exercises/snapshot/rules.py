@@ -352,7 +352,9 @@ def _check_cut(past: Past, step: Step) -> Violation | None:
                     )
                     marker = _marker(past, name, payer, payee)
                     evidence = [
-                        _cite_record(name, states[payee], f", including those {payment.amount}"),
+                        _cite_record(
+                            name, states[payee], f", after crediting the {payment.amount}"
+                        ),
                         _cite_payment(payment),
                         _cite_record(name, payer_state),
                         *_cite_arrival(past, payment, marker),
@@ -380,11 +382,10 @@ def _why_inconsistent(marker: Envelope | None, payment: Payment) -> Cause:
 
 def _cite_other_record(past: Past, branch: str, money: Any) -> list[Evidence]:
     """Cite the last snapshot for which a branch has recorded this balance, if there is one."""
-    return [
-        _cite_record(name, states[branch], ", another snapshot")
-        for name, states in past.memory.states.items()
-        if branch in states and states[branch].money == money
-    ][-1:]
+    for name, states in reversed(past.memory.states.items()):
+        if branch in states and states[branch].money == money:
+            return [_cite_record(name, states[branch], ", another snapshot")]
+    return []
 
 
 @reported_states.on_change("snapshots")
@@ -627,7 +628,7 @@ def _check_completed(past: Past, name: str, initiator: str) -> Violation | None:
         text += f", and has no Report from {' or '.join(silent_branches)}"
         hint = "All markers were sent. When does a branch send its Report?"
         evidence = [
-            _cite_record(name, states[branch], ", but never sends its Report")
+            _cite_record(name, states[branch], ", but sends no Report")
             for branch in silent_branches
         ]
         evidence += _cite_audit(past, name)

@@ -172,8 +172,8 @@ def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Violation | None:
     entry = entries.get(id, 0)
     # The entry may have gone wrong at the last message that it counts, or at the last of all.
     counted_lines = [cause for cause in _causes(past, line) if cause.author == id]
-    mistake = f", stamped with {id}: {entry!r} instead of {id}: {expected[id]}"
-    evidence = _cite_shown(past, author, line, mistake)
+    actual = f"with {id}: {entry!r} instead of" if id in entries else "without"
+    evidence = _cite_shown(past, author, line, f", stamped {actual} {id}: {expected[id]}")
     if counted_lines:
         count = f", which is message {len(counted_lines)} from {id}"
         evidence += _cite_shown(past, author, counted_lines[-1], count)
@@ -257,9 +257,9 @@ def _contrast(first: dict[str, int], second: dict[str, int]) -> str:
     smaller = [f"smaller in entry {id}" for id in first if first[id] < second[id]]
     if not larger and not smaller:
         return "all entries are equal"
-    return (
-        f"the first is {(larger or ['never larger'])[0]}, and {(smaller or ['never smaller'])[0]}"
-    )
+    where_larger = larger[0] if larger else "never larger"
+    where_smaller = smaller[0] if smaller else "never smaller"
+    return f"the first is {where_larger}, and {where_smaller}"
 
 
 def _wrong_comparison(call: Call) -> Violation | None:

@@ -44,6 +44,7 @@ from labkit.protocols.raft.diagnose import (
 # timer that was set earlier may still expire.
 SETTLING_TIME = 0.5
 MAX_QUOTED = 24  # a command of more characters is abbreviated in a finding
+QUOTED_PREFIX = 8  # how many characters of a longer text are enough to recognize it
 
 # --- Elections
 
@@ -217,7 +218,7 @@ def _cite_votes(past: Past, victory: Step) -> list[Evidence]:
     term = victory.after["term"]
     facts = []
     if not any(_is_of_term(sent, "RequestVote", term) for sent in past.sent(node)):
-        facts.append(cite(victory, "It has asked nobody for a vote in that term"))
+        facts.append(cite(victory, "It has sent no RequestVote for that term"))
     voters = set()
     for arrival in _vote_arrivals(past, node, term):
         assert arrival.message is not None
@@ -245,8 +246,7 @@ def _term_decreases(past: Past, step: Step) -> Violation | None:
 
     text = f"{node} went back from term {previous_term} to term {term}"
     steps_in_term = [own for own in past.steps(node) if own.after["term"] == previous_term]
-    action = f"{node} restarts" if step.cause == "boot" else describe_step(step)
-    evidence = [cite(step, f"{action}, and is then in term {term}", attribute="term")]
+    evidence = [cite(step, f"{describe_step(step)}, and is then in term {term}", attribute="term")]
     evidence += [cite(own, f"{node} enters term {previous_term}") for own in steps_in_term[:1]]
     if step.cause != "boot":
         return Violation(text, [node], diagnosis="decreased", evidence=evidence)
@@ -369,9 +369,9 @@ def leader_of(cluster: Cluster) -> str | None:
 
 
 def command_in_words(command: Any) -> str:
-    """Quote a command. The beginning of a long text is enough to recognize it."""
+    """Quote a command, or only its beginning if it is long."""
     if isinstance(command, str) and len(command) > MAX_QUOTED:
-        return f"'{command[: MAX_QUOTED // 3]}…'"
+        return f"'{command[:QUOTED_PREFIX]}…'"
     return brief(show(command), MAX_QUOTED)
 
 
