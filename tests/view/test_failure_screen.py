@@ -14,7 +14,7 @@ from labkit.check import Amount
 from labkit.explore import Counterexample
 from labkit.explore.counterexamples.counterexample_view import counterexample_html, diagram_html
 from labkit.tracing import Line, Source
-from labkit.tracing.diagram import Average
+from labkit.tracing.diagram import Arrow, Average, Diagram, ListedStep
 from labkit.view.code_listing import listing
 from labkit.view.pictures.amounts import average_picture
 from labkit.view.pictures.failure_figure import FailureFigure
@@ -300,3 +300,16 @@ def test_a_step_that_was_recorded_in_part_says_that_a_dimmed_line_may_have_run()
             raise ValueError
 
     assert "a dimmed line may have run" in diagram_html(failing(Busy, idle, size=1))
+
+
+def test_without_its_suspects_a_diagram_keeps_nothing_that_was_drawn_only_for_them() -> None:
+    def step(number: int, node: str, role: str = "context", *captions: str) -> ListedStep:
+        return ListedStep(number=number, time=0.1, node=node, text="", role=role, captions=captions)
+
+    steps = (step(1, "n3"), step(2, "n1", "suspect", "n1 is odd"), step(3, "n2", "violation", "no"))
+    to_suspect = Arrow(start=1, end=2, receiver="n1", label="Ping")
+    to_violation = Arrow(start=2, end=3, receiver="n2", label="Pong")
+    diagram = Diagram(steps=steps, lanes=("n1", "n2", "n3"), arrows=(to_suspect, to_violation))
+    plain = diagram.without_suspects()
+    assert [(step.number, step.captions) for step in plain.steps] == [(2, ()), (3, ("no",))]
+    assert (plain.lanes, plain.arrows) == (("n1", "n2"), (to_violation,))
