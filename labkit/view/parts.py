@@ -32,13 +32,12 @@ def inner_message(message: Any, part: str | None) -> Any:
     return data
 
 
-def with_inner_collections(state: Mapping[str, Any]) -> dict[str, Any]:
-    """Add the collections inside dataclasses, under names such as "store.data"."""
+def with_inner_fields(state: Mapping[str, Any]) -> dict[str, Any]:
+    """Add the fields of each dataclass that holds a collection, named as in "store.data"."""
     values = {}
     for name, value in state.items():
         values[name] = value
-        if isinstance(value, dict) and "$" in value:
-            for field, item in value.items():
-                if isinstance(item, list | dict):
-                    values[f"{name}.{field}"] = item
+        is_record = isinstance(value, dict) and "$" in value
+        if is_record and any(isinstance(item, list | dict) for item in value.values()):
+            values |= {f"{name}.{field}": item for field, item in value.items() if field != "$"}
     return values

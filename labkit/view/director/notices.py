@@ -10,7 +10,7 @@ from labkit.view.director.arrows import attribute_of
 from labkit.view.director.caption import NarratedStep, RunState
 from labkit.view.director.focus import DISK, NAMING_OPTIONS, Focus
 from labkit.view.director.templates import short
-from labkit.view.parts import with_inner_collections
+from labkit.view.parts import with_inner_fields
 
 MAX_NOTICES = 3  # A submission may declare hundreds of names.
 
@@ -31,7 +31,7 @@ class Notices:
         drawn = self._run.drawn.get(step.node, {})
         for option in NAMING_OPTIONS:
             for name in self._focus.names(option, drawn):
-                values = with_inner_collections(step.changed) if option == "show" else step.changed
+                values = with_inner_fields(step.changed) if option == "show" else step.changed
                 self._choices[option, name].update(values)
 
     def sentences(self) -> list[str]:

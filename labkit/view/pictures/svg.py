@@ -40,6 +40,8 @@ _INKS = {name: COLOURS[name][1:] for name in ("text", "muted", "line", "page", "
     "edge": ("#d9dee4", "#3d444d"),
     "link": ("#bcc5d1", "#525c69"),
     "cell": ("#e9edf3", "#39414c"),
+    "changed": ("#fdeeb5", "#54450f"),
+    "changed edge": ("#f2c94c", "#c9a227"),
     "dark amber": ("#8f5e00", "#f0b429"),  # for whole sentences
     "green": ("#007a58", "#2cc598"),
     "violet": ("#6a4fd0", "#a893ff"),

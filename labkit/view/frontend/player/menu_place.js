@@ -1,4 +1,4 @@
-/* While "Inspect" is closed, the inspector is a menu that floats over the picture. */
+/* The inspector of a node, a link or a message is a menu that floats over the picture. */
 import { movedInto, overlap, union } from "../base/boxes.js";
 import { clamp } from "../base/numbers.js";
 import { zoomOf } from "../base/page.js";
