@@ -95,6 +95,8 @@ class Crowd(Node):
     Also relays the operator's `Servers` messages.
     """
 
+    drawn = {"show": []}  # the pictures leave out its attributes
+
     def start(self):
         self.asked = 0
         self.done = 0

@@ -56,6 +56,8 @@ class Store:
 class Client(Node):
     """Turns each command of a user into a numbered Request, and sends it until a reply arrives."""
 
+    drawn = {"show": []}  # the pictures leave out its attributes
+
     def start(self):
         self.number = self.disk.get("number", 0)  # the last request number used
 

@@ -53,6 +53,7 @@ from labkit.protocols.gfs.nodes.messages import (
 class Master(Machine):
     """Keeps the namespace and the chunk locations, grants leases, and restores lost replicas."""
 
+    drawn = {"show": ["files"]}
     COPIES = 3  # replicas of each chunk, as in the paper
     LEASE = 0.6  # seconds; in the paper, 60
     SILENCE = 0.35  # seconds after which a server counts as lost: three missed heartbeats

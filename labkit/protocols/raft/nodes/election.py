@@ -39,6 +39,8 @@ class Appended(Message):
 class RaftElection(Node):
     """A server of a Raft cluster. It is a follower, a candidate or the leader of its term."""
 
+    drawn = {"show": []}
+
     # In seconds. Each timeout is drawn anew, so that split votes are rare (sections 5.2 and 9.3).
     ELECTION_TIMEOUT = (0.150, 0.300)
     # In seconds. Several heartbeats fit into the shortest election timeout (section 5.6).

@@ -71,6 +71,7 @@ class RaftLog(raft.RaftElection):
     Indexes count from 1, as in the paper.
     """
 
+    drawn = {"show": ["log"]}
     BATCH = 100  # the most entries in one message
     APPEND_ENTRIES: type[AppendEntries] = AppendEntries  # it declares what an entry may hold
 
