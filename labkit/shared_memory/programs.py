@@ -36,6 +36,7 @@ class Lock(Process):
         {'Mutual exclusion': True, 'Deadlock freedom': True, 'Starvation freedom': False}
     """
 
+    drawn = {"watch": "phase", "show": []}
     begins: ClassVar[str] = REMAINDER
     properties = (MUTUAL_EXCLUSION, NO_DEADLOCK, NO_STARVATION)
     rounds = None

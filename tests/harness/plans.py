@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import combinations, pairwise
 
 from labkit.view.layout import Plan
+from labkit.view.layout.cards import heads_height
 from labkit.view.layout.plan import HEADS_HEIGHT, MIN_SCALE, SMALL_SIZE
 from labkit.view.layout.text import text_width
 from labkit.view.pictures.floor import Floor, Seat
@@ -85,8 +86,9 @@ def _headings(seat: Seat) -> Iterator[tuple[str, Box]]:
     bottom = card.top
     if seat.has_heads:
         y = bottom - HEADS_HEIGHT / 2
-        yield "table head", Box(left, y - SMALL_SIZE / 2, card.right, y + SMALL_SIZE / 2)
-        bottom -= HEADS_HEIGHT
+        bottom -= heads_height(seat.shape["rooms"])
+        top = bottom + (HEADS_HEIGHT - SMALL_SIZE) / 2
+        yield "table head", Box(left, top, card.right, y + SMALL_SIZE / 2)
     if seat.heading:
         y = bottom - HEADING_HEIGHT / 2
         right = left + text_width(seat.heading, SMALL_SIZE, bold=True)

@@ -129,8 +129,8 @@ def test_a_narrator_draws_a_crashed_node_from_its_disk():
     cluster.run(0.1)
     cluster.crash("n1")
     rows = story(cluster.trace)["drawings"]
-    [running] = elements_after(rows, len(cluster.trace) - 1)["n1"]
-    [crashed] = elements_after(rows, len(cluster.trace))["n1"]
+    running, *_ = elements_after(rows, len(cluster.trace) - 1)["n1"]
+    crashed, *_ = elements_after(rows, len(cluster.trace))["n1"]
     assert running["count"] == 2
     assert [item["text"] for item in crashed["cells"] if "text" in item] == ["stored"]
 
@@ -147,7 +147,7 @@ def test_a_crash_does_not_make_a_committed_entry_tentative(first_on_disk, tentat
     cluster.run(0.1)
     cluster.crash("n1")
     for focus, field in ((Focus(), "cells"), (Focus(messages=lambda flight: None), "items")):
-        [log] = elements_after(story(cluster.trace, focus)["drawings"], len(cluster.trace))["n1"]
+        log, *_ = elements_after(story(cluster.trace, focus)["drawings"], len(cluster.trace))["n1"]
         assert [item["text"] for item in log[field] if item.get("tentative")] == tentative
 
 

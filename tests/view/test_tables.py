@@ -1,5 +1,6 @@
 """Without any drawing code, the cards show what the replicas hold and where they disagree."""
 
+import re
 from dataclasses import dataclass, field
 
 import pytest
@@ -13,6 +14,8 @@ from labkit.view.director import Director, Focus, Records, story, tables, transc
 from labkit.view.director.drawing_rows import elements_after
 from labkit.view.layout.cards import line_of_tables
 from labkit.view.layout.cast import demand_of
+from labkit.view.pictures.panels import summary
+from tests.harness.plans import plan_problems
 from tests.view.protocol_runs import divergent_logs
 
 
@@ -50,6 +53,7 @@ class WriteThroughStore(Store):
 @dataclass
 class Helper:
     seen: set[str] = field(default_factory=lambda: {"a"})
+    count: int = 0
 
 
 def booted(**attributes) -> Cluster:
@@ -79,25 +83,92 @@ def texts(row: dict) -> dict:
     return {cell["head"]: cell.get("text") for cell in row["cells"]}
 
 
+def name_of(row: dict) -> str:
+    return row.get("title") or "".join(row["name"])
+
+
+def words(svg: str) -> list[str]:
+    return re.findall(r">([^<>]+)</text>", svg)
+
+
 @pytest.mark.parametrize(
     ("attributes", "expected"),
     [
-        ({"n": 1, "a": {}, "b": [], "c": {}}, {"a": {}, "b": {}}),
-        ({"a": ["p", "q"], "b": {"p", "q"}}, {"a": {0: "p", 1: "q"}, "b": {"p": "✓", "q": "✓"}}),
-        ({"acks": {"n1"}, "ballot": (1, "n1"), "alive": {"n1": True}}, {None: {"ballot": "1, n1"}}),
-        ({"vector": {"n1": 1, "n2": 0}}, {"vector": {"n1": "1", "n2": "0"}}),
-        ({"seenIds": set(), "stats": {"sent": 0}, "chat": []}, {"chat": {}}),
-        ({"seen": set()}, {"seen": {}}),
-        ({"a": {}, "b": {}, "store": {}}, {"a": {}, "store": {}}),
-        ({"resps": [], "n": 0, "val": 18}, {None: {"val": "18"}}),
-        ({"helper": Helper()}, {"helper.seen": {"a": "✓"}}),
+        (
+            {"seen": set(), "n": 1, "acks": {"n2", "n1"}, "stamp": None},
+            {
+                "seen": {},
+                "n": {"n": "1"},
+                "acks": {"n1": "✓", "n2": "✓"},
+                "stamp": {"stamp": "None"},
+            },
+        ),
+        ({"a": ["p", "q"], "b": (1, "n1")}, {"a": {0: "p", 1: "q"}, "b": {"b": "1, n1"}}),
+        ({"role": "head", "term": 2, "room": "hall"}, {"room": {"room": "hall"}}),
+        ({"role": 1, "term": "fall"}, {"role": {"role": "1"}, "term": {"term": "fall"}}),
+        ({"h": Helper()}, {"h.seen": {"a": "✓"}, "h.count": {"h.count": "0"}}),
         ({"a": {3: Exception(), 4: "<GONE>"}}, {"a": {"3": "✓", "4": "<GONE>"}}),
         ({"a": {"x": {"version": 2, "value": "v"}}}, {"a": {"x": "v @ 2"}}),
         ({"a": {"x": ((2, "n1"), "v")}}, {"a": {"x": "v @ (2, n1)"}}),
     ],
 )
-def test_a_card_shows_the_first_two_collections_that_are_not_about_machines(attributes, expected):
-    assert {row.get("title"): texts(row) for row in last_elements(booted(**attributes))} == expected
+def test_a_card_shows_every_public_attribute_in_the_order_of_assignment(attributes, expected):
+    rows = last_elements(booted(**attributes))
+    assert [(name_of(row), texts(row)) for row in rows] == list(expected.items())
+
+
+def test_the_disk_follows_the_attributes():
+    rows = last_elements(diverged(WriteThroughStore))
+    assert list(map(name_of, rows)) == ["data", "writes", "disk"]
+
+
+def crowded(size: int = 3, **declared) -> Cluster:
+    """Each node has more attributes than fit: five settings, and then twenty counters."""
+
+    class Crowded(Node):
+        drawn = declared
+
+        def start(self):
+            vars(self).update({f"limit{number}": 9 for number in range(5)})
+            self.count(0)
+            self.after(0.05, self.count, 1)
+
+        def count(self, value):
+            vars(self).update({f"count{number}": value for number in range(20)})
+
+    cluster = Cluster(Crowded, size=size)
+    cluster.run(0.1)
+    return cluster
+
+
+@pytest.mark.parametrize("size", [1, 3, 5, 9, 12])
+def test_constants_are_left_out_first_and_then_the_last_attributes_and_a_note_counts_them(size):
+    replay = Replay(crowded(size), at=0.1)
+    shown = words(replay.first_frame().svg)
+    names = list(dict.fromkeys(word for word in shown if word.startswith(("limit", "count"))))
+    assert names
+    assert names == [f"count{number}" for number in range(len(names))]
+    assert shown.count(f"+{25 - len(names)}") == size
+    assert plan_problems(replay.footage().story["plan"]) == []
+
+
+@pytest.mark.parametrize("declared", [{}, {"show": ["count0"]}])
+def test_attributes_that_a_violation_cites_are_never_left_out(declared):
+    cluster = crowded(**declared)
+    cited = {"limit4", "count19"}
+    evidence = [Evidence(text="It is wrong", seq=0, attribute=name) for name in cited]
+    cluster.trace.marks.append(Violation("wrong", evidence=evidence, time=0.1).mark(0))
+    replay = Replay(cluster, at=0.1)
+    assert cited <= set(words(replay.first_frame().svg))
+    card, _ = summary(replay.footage(), "n1", table_width=150)
+    assert cited <= set(words(card.shapes))
+
+
+def test_a_still_marks_only_the_latest_change():
+    marked_cell = r'<rect[^>]*stroke="#f2c94c"[^>]*>.*?>([^<>]+)</text>'
+    cluster = diverged()
+    for picture in (Replay(cluster).still(), Replay(cluster, at=cluster.now).first_frame()):
+        assert re.findall(marked_cell, picture.svg) == ["4", "3"]  # z, and the count of writes
 
 
 @pytest.mark.parametrize("options", [{"columns": ("ann", "n*")}, {"pictograms": {"n*": "store"}}])
@@ -105,15 +176,10 @@ def test_arranging_the_nodes_keeps_their_tables(options):
     assert last_elements(diverged(), **options) == last_elements(diverged())
 
 
-def test_a_node_without_collections_shows_its_scalars():
-    rows = last_elements(booted(timeouts=0, role="head", room="hall", target=18))
-    assert list(map(texts, rows)) == [{"room": "hall"}, {"target": "18"}]
-
-
 @pytest.mark.parametrize("program", [Store, DiskStore])
 def test_replicas_share_their_columns_and_only_disagreement_has_a_colour(program):
     cluster = diverged(program)
-    [first], [second] = (last_elements(cluster, node) for node in cluster.ids)
+    first, second = (last_elements(cluster, node)[0] for node in cluster.ids)
     assert first["cells"] == [
         {"head": "x", "text": "1", "colour": "tint1"},
         {"head": "y", "text": "2"},
@@ -133,7 +199,7 @@ def test_replicas_share_their_columns_and_only_disagreement_has_a_colour(program
 def test_a_crash_leaves_what_is_on_the_disk(program, kept):
     cluster = diverged(program)
     cluster.crash("n1")
-    [row] = last_elements(cluster)
+    row, *_ = last_elements(cluster)
     assert list(texts(row).values()) == kept
 
 
@@ -155,10 +221,10 @@ def test_a_write_to_a_large_store_comes_into_view_and_formats_only_its_column(mo
 
     monkeypatch.setattr(tables, "cell_text", cell_text)
     cluster.client("ann").call("n1", Write("k7", 1))
-    [row] = elements_after(director.since()["drawings"], len(cluster.trace))["n3"]
+    row, *_ = elements_after(director.since()["drawings"], len(cluster.trace))["n3"]
     assert row["cells"][row["order"][0]]["head"] == "k7"
     assert row["count"] == 300
-    assert formatted == ["k7", 1, 0]
+    assert formatted == ["k7", 1, 0, 1, 0]  # the column of k7, and that of `writes`
 
 
 @pytest.mark.parametrize(
@@ -196,7 +262,7 @@ def test_records_that_differ_only_in_a_hidden_field_state_their_whole_values():
 @pytest.mark.parametrize(("count", "is_whole"), [(1, True), (2, True), (4, False)])
 def test_long_records_take_the_room_of_empty_columns_but_hide_no_other_record(count, is_whole):
     record = {"name": "Ann Smith", "city": "Amsterdam", "age": 31}
-    [row] = last_elements(booted(users=dict.fromkeys(range(count), record)))
+    row, *_ = last_elements(booted(users=dict.fromkeys(range(count), record)))
     demand = demand_of(row, is_live=True)
     line = line_of_tables({"cells 1": demand}, max_width=500, height=28)
     [room] = line.rooms
@@ -235,7 +301,7 @@ def test_raft_logs_keep_their_no_ops_and_disagree_by_term():
 
 def test_a_log_tells_discarded_applied_committed_and_stored_entries_apart():
     log = [(1, "b"), (1, "c"), (2, "d")]
-    [row] = last_elements(booted(log=log, discarded=1, last_applied=2, commit_index=3))
+    row, *_ = last_elements(booted(log=log, discarded=1, last_applied=2, commit_index=3))
     assert row["commit"] == 3
     assert row["cells"] == [
         {"head": 1, "discarded": True},
@@ -246,7 +312,7 @@ def test_a_log_tells_discarded_applied_committed_and_stored_entries_apart():
 
 
 def test_a_log_that_is_all_discarded_does_not_look_empty():
-    [row] = last_elements(booted(log=[], discarded=2, commit_index=2))
+    row, *_ = last_elements(booted(log=[], discarded=2, commit_index=2))
     assert row["cells"] == [{"head": 1, "discarded": True}, {"head": 2, "discarded": True}]
 
 
@@ -254,7 +320,7 @@ def test_a_log_that_is_all_discarded_does_not_look_empty():
     ("log", "commit_index", "index"), [([(1, "a")], -1, 0), ([(0, None), (1, "a")], 0, 1)]
 )
 def test_a_log_has_the_indices_that_its_program_uses(log, commit_index, index):
-    [row] = last_elements(booted(log=log, commit_index=commit_index))
+    row, *_ = last_elements(booted(log=log, commit_index=commit_index))
     assert [cell["head"] for cell in row["cells"] if "tentative" in cell] == [index]
 
 
@@ -262,7 +328,7 @@ def test_a_log_has_the_indices_that_its_program_uses(log, commit_index, index):
 def test_a_leaders_next_index_shows_whether_its_placeholder_counts(next_index, indices):
     log = [(0, None), (1, "a")]
     cluster = booted(log=log, commit_index=0, role="leader", next_index={"n2": next_index})
-    [row] = last_elements(cluster)
+    row, *_ = last_elements(cluster)
     assert list(texts(row)) == indices
 
 
@@ -272,7 +338,7 @@ def test_multi_paxos_shows_an_accepted_entry_beyond_the_chosen_ones():
     [leader] = [node for node in cluster.nodes.values() if node.role == "leader"]
     cluster.client("ann").invoke(leader.id, Put("x", 7))
     cluster.run(until=lambda cluster: bool(leader.accepted))
-    [row] = last_elements(cluster, leader.id)
+    row, *_ = last_elements(cluster, leader.id)
     assert row["cells"] == [{"head": 1, "text": "x=7", "tentative": True}]
 
 
@@ -301,7 +367,8 @@ def test_the_keys_that_a_violation_cites_are_the_last_to_go(attributes, cited, h
     rows = last_elements(cluster)
     demands = {f"cells {number}": demand_of(row) for number, row in enumerate(rows)}
     room = line_of_tables(demands, max_width=270, height=28).rooms[0]
-    shown = [rows[0]["cells"][position]["head"] for position in rows[0]["order"][: room["columns"]]]
+    row = dict(zip(demands, rows, strict=True))[room["slot"]]
+    shown = [row["cells"][position]["head"] for position in row["order"][: room["columns"]]]
     assert shown[:3] == heads
 
 
@@ -321,19 +388,50 @@ def test_a_scalar_can_disagree_only_if_the_nodes_copy_it():
     cluster = Cluster(Thermostat, size=3)
     cluster.client("ann").invoke("n1", Write("hall", 18))
     cluster.run(0.1)
-    assert [row["cells"] for row in last_elements(cluster, "n3")] == [
-        [{"head": "target", "text": "0", "colour": "tint2"}],
-        [{"head": "number", "text": "0"}],
-    ]
+    assert colours(cluster, "target") == ["tint6", "tint6", None]
+    assert colours(cluster, "number") == [None, None, None]
 
 
-def test_a_client_shows_no_bookkeeping():
-    class Clerk(Node):
+def colours(cluster: Cluster, name: str) -> list[str | None]:
+    """Return how each node's first cell of an attribute is marked."""
+    rows = [row for id in cluster.ids for row in last_elements(cluster, id) if name_of(row) == name]
+    return ["gap" if "gap" in row["cells"][0] else row["cells"][0].get("colour") for row in rows]
+
+
+def test_a_word_keeps_its_tint_unless_all_nodes_booted_with_it():
+    class Lock(Node):
         def start(self):
-            self.name = self.id
-            self.number = 0
-            self.helper = Helper()
+            self.state = "idle"
 
-    cluster = Cluster(nodes={"client1": Clerk, "client2": Clerk})
+        @on(Write)
+        def write(self, msg, sender):
+            self.state = msg.key
+            return msg
+
+    cluster = Cluster(Lock, size=3)
+    for node, state in [("n1", "waiting"), ("n1", "inside"), ("n2", "waiting")]:
+        cluster.client("ann").call(node, Write(state, 0))
+    assert colours(cluster, "state") == ["tint5", "tint6", None]
+
+
+def test_items_about_nodes_can_disagree_only_if_the_nodes_copy_them():
+    class Gossiper(Node):
+        def start(self):
+            self.counts = {}
+            self.heard = {}
+            if self.id == "n1":
+                self.after(0.01, self.tell)
+
+        def tell(self):
+            self.counts["n1"] = 7
+            self.send("n2", Write("n1", 7))
+
+        @on(Write)
+        def write(self, msg, sender):
+            self.counts[msg.key] = msg.value
+            self.heard[sender] = self.now
+
+    cluster = Cluster(Gossiper, size=3)
     cluster.run(0.1)
-    assert last_elements(cluster, "client1") == []
+    assert colours(cluster, "counts") == [None, None, "gap"]
+    assert colours(cluster, "heard") == [None, None, None]

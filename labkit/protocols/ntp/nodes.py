@@ -46,7 +46,7 @@ class Client(Node):
         delay: The round-trip time of the sample that the offset comes from, in seconds.
     """
 
-    drawn = {"show": ["delay"]}
+    drawn = {"show": []}
     SERVER = "n1"
     POLL = 0.5  # seconds; in practice 64 to 1024
     STAGES = 8  # samples in the clock filter
