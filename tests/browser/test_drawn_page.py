@@ -12,6 +12,7 @@ from labkit.view import Replay
 from labkit.view.pictures.footage import Footage
 from tests.view.test_drawn import Keeper
 from tests.view.test_subjects import holding
+from tests.view.test_tables import crowded
 
 
 def test_text_role_and_table_are_taken_from_the_attributes_that_the_class_names(
@@ -84,3 +85,9 @@ def test_the_nodes_of_a_violation_keep_their_colour_inside_a_ring(page: Page, tm
     page.goto(Replay(cluster, marks=[mark]).save(tmp_path / "run.html").as_uri())
     expect(page.locator(".lk-node[data-colour=red]")).to_have_count(3)
     expect(page.locator(".lk-node:has(.lk-timer:visible)")).to_have_attribute("data-node", "n2")
+
+
+def test_a_card_marks_the_values_that_have_just_changed(page: Page, tmp_path):
+    page.goto(Replay(crowded(), at=0.1).save(tmp_path / "run.html").as_uri())
+    expect(page.locator("[data-node=n3] .lk-block-new").first).to_be_visible()
+    expect(page.locator("[data-node=n1] .lk-block-new")).to_have_count(0)

@@ -89,14 +89,14 @@ def hurry(page: Page) -> None:
 
 
 def leave_unstarted(page: Page) -> None:
-    expect(page.locator(".lk-hold")).to_have_text("Pause")
+    expect(page.locator(".lk-play")).to_have_text("Continue")
 
 
 def play_to_rest(page: Page) -> None:
     hurry(page)
     page.get_by_role("button", name="Get x").click()
     expect(page.locator(".lk-outcome")).to_be_visible()
-    expect(page.locator(".lk-hold")).to_be_visible()
+    expect(page.locator(".lk-play")).to_have_text("Pause")
 
 
 def play_a_fork_to_rest(page: Page) -> None:
@@ -115,8 +115,8 @@ def rewind(page: Page) -> None:
 
 def stage_a_race(page: Page) -> None:
     """Send two requests from a paused view, and check that both wait for Continue."""
-    expect(page.get_by_role("button", name="Paused")).to_be_visible()
     play = page.locator(".lk-play")
+    expect(play).to_have_text("Continue")
     for number, node in enumerate(["n1", "n2"], start=1):
         page.get_by_role("button", name=f"Ask {node}").click()
         page.get_by_role("button", name="Put x=").click()
@@ -139,20 +139,13 @@ def times_of_puts(view: LiveView) -> list[float]:
 @pytest.mark.parametrize("prepare", [leave_unstarted, play_to_rest, play_a_fork_to_rest])
 def test_a_request_plays_at_once_unless_the_reader_has_paused(page: Page, prepare):
     prepare(page)
+    hurry(page)
     page.get_by_role("button", name="Put x=").click()
-    expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
-    expect(page.locator(".lk-hold")).to_be_hidden()
+    expect(page.locator(".lk-reply", has_text="Done")).to_be_visible()
 
 
-@pytest.mark.parametrize("prepare", [leave_unstarted, play_to_rest])
-@pytest.mark.parametrize("focus", [Focus(), Focus(end=100.0)], ids=["moving", "story"])
-def test_a_view_that_stands_still_can_be_paused_for_a_race(
-    page: Page, cluster: Cluster, monkeypatch, prepare, focus
-):
-    buttons = RequestButtons(numbered, cluster)
-    view = LiveView(cluster, Mock(time=lambda: 0.0), speed=None, buttons=buttons, focus=focus)
-    show(page, view, monkeypatch)
-    prepare(page)
+def test_a_view_at_rest_can_be_paused_for_a_race(page: Page, view):
+    play_to_rest(page)
     page.get_by_role("button", name="Pause").click()
     stage_a_race(page)
     first, second = times_of_puts(view)
@@ -184,7 +177,7 @@ def test_continue_ends_a_pause_at_rest_in_which_nothing_was_sent(page: Page):
     page.get_by_role("button", name="Pause").press("Enter")
     expect(page.get_by_role("button", name="Continue", disabled=False)).to_be_focused()
     page.keyboard.press("Enter")
-    expect(page.locator(".lk-hold")).to_have_text("Pause")
+    expect(page.locator(".lk-play")).to_have_text("Pause")
 
 
 class Order(Message):

@@ -203,7 +203,7 @@ class Till(Node):
 @pytest.mark.parametrize(
     ("servers", "ending"),
     [
-        ([], "No message has been sent. At every node, “serial” stays 0 and “suspects” stays []."),
+        ([], "No message has been sent."),
         (
             ["n1"],
             "Every request has been answered (1 in all). ann sent Ball(n=1), and got Ball(n=2).",

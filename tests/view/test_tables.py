@@ -113,7 +113,7 @@ def words(svg: str) -> list[str]:
     ],
 )
 def test_a_card_shows_every_public_attribute_in_the_order_of_assignment(attributes, expected):
-    rows = last_elements(booted(**attributes))
+    rows = [row for row in last_elements(booted(**attributes)) if row["kind"] == "cells"]
     assert [(name_of(row), texts(row)) for row in rows] == list(expected.items())
 
 
@@ -211,6 +211,7 @@ def test_a_write_to_a_large_store_comes_into_view_and_formats_only_its_column(mo
 
     cluster = Cluster(Large, size=3)
     cluster.run(0.1)
+    cluster.client("ann").call("n2", Write("k299", 1))
     director = Director(cluster.trace)
     director.since()
     formatted = []

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter
 
-from labkit.engine.trace.descriptions import count_of, join_names
+from labkit.engine.trace.descriptions import count_of
 from labkit.view.director import HEADLINE, short
 from labkit.view.layout.you import card_of, is_yours
 from labkit.view.pictures.footage import Footage
@@ -12,7 +12,6 @@ from labkit.view.scene import moment
 
 # With more than these, the outcome would be longer than the list of events.
 MAX_DESCRIBED_CLIENTS = 3
-MAX_NAMED_ATTRIBUTES = 3
 MAX_MESSAGE_LENGTH = 60
 
 
@@ -27,7 +26,7 @@ def ending(footage: Footage, summary: list[str]) -> list[str]:
     answers = _answers(footage)
     if summary:
         return [*answers, *summary]
-    sentences = [*answers, *_last_headline(footage)] or [_traffic(footage), *_constants(footage)]
+    sentences = [*answers, *_last_headline(footage)] or [_traffic(footage)]
     return [*sentences, last_moment]
 
 
@@ -71,21 +70,3 @@ def _traffic(footage: Footage) -> str:
     if not sent_count:
         return "No message has been sent."
     return f"The network has lost {lost_count or 'none'} of {count_of(sent_count, 'message')}."
-
-
-def _constants(footage: Footage) -> list[str]:
-    """Name the attributes that have only ever had one value, the same at every node."""
-    values = defaultdict(list)
-    holders = defaultdict(set)
-    for change in footage.events("state"):
-        for name, value in change.data.items():
-            values[name].append(value)
-            holders[name].add(change.node)
-    constants = [
-        f"“{name}” stays {short(first)}"
-        for name, (first, *others) in values.items()
-        if holders[name].issuperset(footage.nodes) and all(other == first for other in others)
-    ]
-    if not constants:
-        return []
-    return [f"At every node, {join_names(constants[:MAX_NAMED_ATTRIBUTES])}."]
