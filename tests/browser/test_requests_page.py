@@ -8,13 +8,12 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Fault, Message, Node, on
-from labkit.view.director import Focus
 from labkit.view.live import LiveView
-from labkit.view.requests import RequestButtons
 from tests.harness.browser import drawn
 from tests.harness.challenge_page import mount
 from tests.harness.projector import Animation, Projector
-from tests.view.test_requests import Store, click, listed, numbered, view_of
+from tests.view.test_requests import Store, click, listed, view_of
+from tests.view.test_tables import crowded
 
 CLICK_THREE_TIMES = "button => { button.click(); button.click(); button.click(); }"
 
@@ -67,6 +66,32 @@ def test_the_menus_of_two_nodes_cut_both_off_and_close(page: Page, cluster: Clus
         expect(menu).to_be_hidden()
     expect(page.locator(".lk-words")).to_contain_text("separates n1 and n2 from n3, n4 and n5")
     assert len(cluster.faults) == 2
+
+
+@pytest.mark.parametrize("uses_keyboard", [False, True])
+def test_the_count_of_omitted_attributes_opens_them(page: Page, monkeypatch, uses_keyboard):
+    cluster = crowded()
+    show(page, LiveView(cluster, Mock(time=lambda: 0.0), speed=None), monkeypatch)
+    count = page.get_by_role("button", name="show all attributes of n2")
+    if uses_keyboard:
+        page.locator("[data-node=n2]").press("Tab")
+        expect(count).to_be_focused()
+        page.keyboard.press("Enter")
+    else:
+        count.click()
+    expect(page.locator(".lk-inspector dt")).to_have_count(25)
+    expect(page.locator(".lk-inspector dt").first).to_be_visible()
+
+
+@pytest.mark.usefixtures("view")
+def test_inspect_leaves_the_picture_the_caption_and_the_button_where_they_are(page: Page):
+    page.set_viewport_size({"width": 950, "height": 650})  # as beside JupyterLab's file browser
+    play_to_rest(page)
+    parts = [page.locator(part) for part in ("[data-node=n5]", ".lk-caption", ".lk-play")]
+    boxes = [part.bounding_box() for part in parts]
+    page.get_by_role("button", name="Inspect").click()
+    expect(page.locator(".lk-inspector")).to_be_in_viewport(ratio=1)
+    assert [part.bounding_box() for part in parts] == boxes
 
 
 @pytest.mark.usefixtures("view")
