@@ -56,6 +56,10 @@ class Gossip(Node):
             self.heard = msg.heard
 
 
+class Undrawn(Gossip):
+    drawn = {}
+
+
 class Slow(Gossip):
     PERIOD = 0.5
 
@@ -196,7 +200,8 @@ def main() -> None:
         figures["an empty page"] = page.evaluate(FRAMES, SECONDS)
         page.close()
         for rate in (1_000, 5_000):
-            for words, kind in (("", None), (", crowded", crowded(rate))):
+            kinds = {"": None, ", crowded": crowded(rate), ", no `drawn`": Undrawn}
+            for words, kind in kinds.items():
                 page = browser.new_page(viewport={"width": 1200, "height": 900})
                 document = gossip(9, rate * (SECONDS + 3), kind)
                 figures[f"live, {rate:,} events/s, 9 nodes{words}"] = live(page, document, rate)

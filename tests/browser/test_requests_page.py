@@ -9,6 +9,7 @@ from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Fault, Message, Node, on
 from labkit.view.live import LiveView
+from labkit.view.requests import RequestButtons
 from tests.harness.browser import drawn
 from tests.harness.challenge_page import mount
 from tests.harness.projector import Animation, Projector
