@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from labkit import LabkitError
+from labkit.authoring.parts import Part
 from labkit.authoring.result import ExerciseResult
 from labkit.authoring.result_view import result_text
 from labkit.authoring.variants import patched
@@ -20,6 +21,7 @@ from labkit.catalog import cells, use_course
 from labkit.course import check, finished_system
 from labkit.course.files.openings import stored_opening
 from labkit.course.publish import handout
+from labkit.view.director import Director
 from tests.harness.audit import every_nth, in_audit, sampled
 from tests.harness.courses import labkit, notebook, replace_in
 from tests.harness.suites import COURSE, LABS, LABS_WITH_STARTER, STAGED_LABS, lab_suite
@@ -202,3 +204,15 @@ def test_a_handout_has_the_picture_but_not_its_script_or_the_edits(tmp_path: Pat
     assert "opening.py, which failed with KeyError" in labkit("release").output
     replace_in(solved, "## Stage 2", "## Step 2")
     assert "lacks the heading `## Stage 2" in labkit("release").output
+
+
+@pytest.mark.audit
+@pytest.mark.timeout(600)  # It directs a long run of each program.
+@pytest.mark.parametrize("lab", STAGED_LABS)
+def test_no_program_inherits_a_drawn_line_that_names_an_attribute_which_it_lacks(lab: str):
+    suite = lab_suite(lab)
+    programs = [program_after(lab, stage) for stage in range(len(suite.exercise.stages) + 1)]
+    part = [part for part in suite.exercise.parts if type(part) is Part][-1]
+    for program in [*programs, *suite.correct.values()]:
+        trace = part.run(suite.build(program), seed=0).trace
+        assert Director(trace).since()["problems"] == []
