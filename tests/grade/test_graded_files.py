@@ -1,12 +1,14 @@
 """A source file is collected and graded like a notebook, with the verdict that its check gave."""
 
+import json
 import sys
 from pathlib import Path
 
 import pytest
 
 from labkit.catalog import current_course
-from labkit.course.program.source_file import header
+from labkit.course.program.source_file import file_label, header
+from labkit.course.program.starter import with_checksum
 from labkit.explore.runs.repeatability import HASH_SEED
 from labkit.grade.grades import Job
 from labkit.grade.gradescope.autograder import find_notebook
@@ -43,6 +45,19 @@ FILES = {
     "wrong": (with_reply("msg.items[0].n % 100"), 1, ""),
     "edited given code": (GOOD.replace("    n: int", "    n: int  # edited").encode(), 0, ""),
     "main block": (with_reply("msg.items[0].n + SHIFT", MAIN_BLOCK), 0, ""),
+    "inverted main block": (
+        with_reply("msg.items[0].n + SHIFT", MAIN_BLOCK.replace("==", "!=")),
+        0,
+        "",
+    ),
+    "main block with else": (
+        with_reply("msg.items[0].n + SHIFT", f"{MAIN_BLOCK}else:\n    SHIFT = 2\n"),
+        0,
+        "",
+    ),
+    "edited given node": (GOOD.replace("class Clock(Node)", "class Clock(Nod)").encode(), 0, ""),
+    "trailing check": (f"{GOOD}from labkit.course import check\ncheck('echo')".encode(), 0, ""),
+    "BOM and tabs": (GOOD.replace("    ", "\t").encode("utf-8-sig"), 0, ""),
     "UTF-16": (GOOD.encode("utf-16"), 0, ""),
     "Latin-1": (f"# Zoë\n{GOOD}".replace("\n", "\r\n").encode("latin-1"), 0, ""),
     "empty": (b"", 2, "does not define Echo"),
@@ -87,13 +102,38 @@ HAND_INS = {
     "the notebook counts": ({"a.ipynb": "solved", "echo.py": "other"}, ["echo.py"]),
     "the same code is not listed": ({"echo.ipynb": "solved", "echo.py": "good"}, []),
     "kept code is older": ({"a.py": "good", "kept-1-aaaaaa.py": "other"}, ["kept-1-aaaaaa.py"]),
+    "a notebook that only continues an earlier lab gives way": (
+        {"a.py": "good", "echo.ipynb": "continued notebook"},
+        ["echo.ipynb"],
+    ),
+    "a file that only continues an earlier lab gives way": (
+        {"a.py": "good", "echo.py": "continued file"},
+        ["echo.py"],
+    ),
+    "an edited copy counts": ({"echo.ipynb": "edited copy", "a.py": "good"}, ["a.py"]),
+    "another lab's notebook gives way": ({"a.py": "good", "b.ipynb": "other lab"}, []),
+    "a released answer gives way": (
+        {"a.py": "good", "solutions/labs/echo/echo.ipynb": "solved"},
+        ["echo.ipynb"],
+    ),
+    "kept files do not crowd the file out of the review": (
+        {"a.ipynb": "solved", "b.py": "other"} | {f"kept-{n}-aaaaaa.py": "other" for n in range(5)},
+        [*(f"kept-{n}-aaaaaa.py" for n in range(1, 5)), "b.py"],
+    ),
     "the last record": ({"kept-10-aaaaaa.py": "good", "kept-9-aaaaaa.py": "good"}, []),
 }
 
 
 def contents(kinds: dict[str, str]) -> dict[str, bytes]:
     lab = current_course().lab("echo")
+    copy = with_checksum(echo.SOLUTION.replace("0.5", "0.7"))
     content_of = {
+        "continued file": f"{HEAD}\n{copy}\n".replace("\n", "\r\n").encode(),
+        "continued notebook": json.dumps(echo.notebook(copy)).encode(),
+        "edited copy": json.dumps(echo.notebook(copy.replace("0.7", "0.8"))).encode(),
+        "other lab": json.dumps(
+            echo.notebook() | {"metadata": {"labkit": {"exercise": "rpc"}}}
+        ).encode(),
         "good": GOOD.encode(),
         "other": OTHER.encode(),
         "headless": echo.SOLUTION.encode(),
@@ -114,6 +154,12 @@ def test_the_right_file_counts_in_a_folder_a_zip_and_gradescope(case: str, tmp_p
         assert [Path(path).name for path in submission.others] == others
     chosen = find_notebook(tmp_path / "folder" / "ann", current_course(), "echo")
     assert chosen.name == next(iter(files))
+
+
+def test_a_notebook_cannot_pass_for_a_source_file(tmp_path: Path) -> None:
+    forged = echo.notebook() | {"metadata": {"labkit": {"exercise": "echo", "file": "given"}}}
+    collection = collected(tmp_path, {"echo.ipynb": json.dumps(forged).encode()})
+    assert not file_label(collection.notebooks["ann"])
 
 
 def test_none_of_several_files_without_a_header_counts(tmp_path: Path) -> None:

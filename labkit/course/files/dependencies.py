@@ -101,7 +101,7 @@ def _with_dependencies(
         if folder is not None and folder not in present_files:
             present_files[folder] = _files_in(folder, root, paths)
             for included in included_paths:
-                pending += [each for each in present_files[folder] if each.is_relative_to(included)]
+                pending += [path for path in present_files[folder] if path.is_relative_to(included)]
         if file in needed or file not in present_files[folder]:
             continue
         needed.add(file)

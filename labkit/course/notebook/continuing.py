@@ -13,6 +13,7 @@ from labkit.course.program.definitions import Cell, statements
 from labkit.course.program.given import given_messages, given_source
 from labkit.course.program.kernel import is_notebook
 from labkit.course.program.modules import as_module
+from labkit.course.program.starter import with_checksum
 from labkit.engine.trace.descriptions import join_names
 from labkit.run_times import INPUT_HISTORY
 
@@ -62,7 +63,7 @@ def continued_code(
         )
     if not solution.defines(name):
         raise CourseError(f"the solution to the lab {lab.name!r} does not define {name}")
-    return as_module(solution.defined_names, [solution]).rstrip(), notice
+    return with_checksum(as_module(solution.defined_names, [solution]).rstrip()), notice
 
 
 def _code_to_continue(lab: Lab, name: str, use_reference: bool, is_file: bool) -> tuple[str, str]:

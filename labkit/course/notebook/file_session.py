@@ -82,4 +82,5 @@ def program_of(lab: Lab, names: Sequence[str], namespace: Mapping[str, Any]) -> 
 
 def checked_files(lab: Lab) -> list[Path]:
     """Return the files with work on a lab that the learner has checked. Some may be gone."""
-    return [Path(each.key) for each in progress.load_all(CheckedFile) if each.name == lab.name]
+    records = progress.load_all(CheckedFile)
+    return [Path(record.key) for record in records if record.name == lab.name]

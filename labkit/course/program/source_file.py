@@ -21,10 +21,11 @@ def as_notebook(data: bytes, label: str) -> dict[str, Any]:
     Like a notebook, the file is decoded leniently, so that a letter in a comment costs no mark.
     """
     source = data.decode(json.detect_encoding(data), errors="replace")
-    lab = re.search(rf"^{_HEADER}([a-z0-9-]+)", source, re.MULTILINE)
+    header_line = re.search(rf"^{_HEADER}([a-z0-9-]+)", source, re.MULTILINE)
+    lab = header_line[1] if header_line else ""
     return {
         "cells": [{"cell_type": "code", "metadata": {}, "source": source}],
-        "metadata": {"labkit": {"exercise": lab[1] if lab else "", "file": label}},
+        "metadata": {"labkit": {"exercise": lab, "file": label}},
     }
 
 

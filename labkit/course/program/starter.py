@@ -4,10 +4,14 @@ A stub shows by its gaps that it is unwritten. A starter is a naive program with
 comparison can show that. The learner's notebook cannot serve for the comparison, because they edit
 it, and therefore a release keeps the starter in a file of its own. It does the same with the
 examples, which are the cells that are neither given code nor a part of the answer.
+
+A lab that continues another starts from the learner's own code, of which the grader has no copy.
+That code therefore carries a checksum.
 """
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterable, Sequence
 
@@ -18,11 +22,29 @@ STARTER_FILE = "starter.txt"  # not a module, because it runs only after the giv
 EXAMPLES_FILE = "examples.txt"
 # Matches a gap that the learner has not filled: in a function, a list or a string.
 _GAP = re.compile(rf"{cells.COMMENT}\s*({cells.RAISE}|\]|\"\"\")")
+_CHECKSUM_COMMENT = "# Copied from the earlier lab. A checksum tells the grader if it is unedited: "
 
 
 def count_gaps(source: str) -> int:
     """Return how many of a stub's gaps are still unfilled in some code."""
     return len(_GAP.findall(source))
+
+
+def with_checksum(source: str) -> str:
+    """Put a comment above the code that starts a lab, by which `is_unedited_copy` recognizes it."""
+    return f"{_CHECKSUM_COMMENT}{_checksum(source)}\n\n{source}"
+
+
+def is_unedited_copy(text: str) -> bool:
+    """Return whether a cell or a file ends with an unchanged result of `with_checksum`."""
+    _, _, copy = text.partition(_CHECKSUM_COMMENT)
+    checksum, _, source = copy.partition("\n")
+    return checksum.strip() == _checksum(source)
+
+
+def _checksum(source: str) -> str:
+    without_spaces = "".join(source.split())  # An editor may change the ends of the lines.
+    return hashlib.sha256(without_spaces.encode(errors="replace")).hexdigest()[:8]
 
 
 class Starter:

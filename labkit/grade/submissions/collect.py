@@ -6,6 +6,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -87,7 +88,7 @@ class Candidate:
 
     @property
     def recency(self) -> float:
-        """Orders the code that labkit has kept, and puts the file being worked on after it."""
+        """The number of a kept file. Any other file counts as newer than all kept ones."""
         kept = KEPT_FILE.search(self.path)
         return int(kept[1]) if kept else math.inf
 
@@ -393,29 +394,31 @@ def may_hide_answer(candidate: Candidate, lab: str) -> bool:
     return is_unreadable and may_be_notebook and candidate.lab in ("", lab)
 
 
+def suitability(file: Candidate, lab: str, blank: BlankAssignment) -> tuple[float, ...]:
+    """Return a sort key, which is highest for the one of a student's files that should count."""
+    is_readable = not error_in(file, lab)
+    is_own = not STAFF_FILE.search(file.path)
+    is_answer = is_own and is_readable and blank.is_answered_in(file.notebook)
+    return (
+        is_answer,
+        is_answer and not file.is_source_file,
+        # If a blank copy counted instead, work that nobody has seen would get a zero.
+        is_own and may_hide_answer(file, lab),
+        is_readable,
+        file.lab == lab,
+        is_own,
+        not file.unit,
+        blank.has_draft_in(file.notebook),
+        blank.is_changed_in(file.notebook),
+        ".ipynb" in file.path,
+        file.recency,
+    )
+
+
 def _last_answer(
     files: Sequence[Candidate], lab: str, blank: BlankAssignment
 ) -> tuple[Submission, Notebook]:
     """Choose one student's last answer to an assignment, and note the files with other code."""
-
-    def suitability(file: Candidate) -> tuple[float, ...]:
-        is_readable = not error_in(file, lab)
-        is_own = not STAFF_FILE.search(file.path)
-        is_answer = is_own and is_readable and blank.is_answered_in(file.notebook)
-        return (
-            is_answer,
-            is_answer and not file.is_source_file,
-            # If a blank copy counted instead, work that nobody has seen would get a zero.
-            is_own and may_hide_answer(file, lab),
-            is_readable,
-            file.lab == lab,
-            is_own,
-            not file.unit,
-            blank.has_draft_in(file.notebook),
-            blank.is_changed_in(file.notebook),
-            ".ipynb" in file.path,
-            file.recency,
-        )
 
     def has_other_answer(file: Candidate) -> bool:
         if not file.is_source_file:
@@ -423,9 +426,10 @@ def _last_answer(
         is_work = file is not answer and blank.has_draft_in(file.notebook)
         return is_work and has_other_code(file.notebook, answer.notebook)
 
-    files = sorted(files, key=lambda file: (suitability(file), file.upload.order, file.path))
+    rank = partial(suitability, lab=lab, blank=blank)
+    files = sorted(files, key=lambda file: (rank(file), file.upload.order, file.path))
     files = _with_units_joined(files, lab)
-    answer = max(reversed(files), key=suitability)
+    answer = max(reversed(files), key=rank)
     other_paths = [file.path for file in files if file.lab in ("", lab) and has_other_answer(file)]
     submission = Submission(
         student=answer.upload.student,
@@ -435,7 +439,7 @@ def _last_answer(
         time=answer.upload.time,
         late=answer.upload.late,
         error=error_in(answer, lab),
-        others=other_paths[:MAX_LISTED_FILES],
+        others=other_paths[-MAX_LISTED_FILES:],  # The most suitable ones are last.
     )
     return submission, answer.notebook
 

@@ -9,6 +9,7 @@ import pytest
 
 from labkit import LabkitError
 from labkit.catalog import Course, use_course
+from labkit.course.program.starter import is_unedited_copy
 from tests.harness.courses import Notebook, labkit, notebook, replace_in, save_answer
 
 IMPORTS = "from labkit.course import check, continue_from"
@@ -113,6 +114,7 @@ def test_in_self_study_an_answer_is_pasted_only_on_request(
     assert session.shell.rl_next_input is None
     session.run("continue_from('first', 'Replica', use_reference=True)")
     assert "self.broadcast(" in session.shell.rl_next_input
+    assert is_unedited_copy(session.shell.rl_next_input)
 
 
 @pytest.mark.usefixtures("subprocesses")

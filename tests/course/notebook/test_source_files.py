@@ -199,3 +199,5 @@ def test_a_lab_continues_the_file_that_was_saved_last() -> None:
     assert result.exit_code == 1 and f"from {file.resolve()}" in result.output
     continued = kept_code.working_file(COURSE.lab("raft-log")).read_text("utf-8")
     assert "0.151" in continued and continued.count("# labkit lab:") == 1
+    saved = source_file.as_notebook(continued.encode(), "file")
+    assert not BlankAssignment(COURSE, "raft-log").is_answered_in(saved)
