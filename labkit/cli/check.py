@@ -11,6 +11,7 @@ from typing import Any
 import click
 
 from labkit.catalog import Lab, current_course, find_course, use_course
+from labkit.catalog.course import FILE
 from labkit.cli.options import course_option, reporting_errors
 from labkit.errors import LabkitError
 from labkit.explore.runs.repeatability import HASH_SEED
@@ -54,7 +55,7 @@ def check(name: str, file: Path | None, submit: bool, **options: Any) -> None:
     from labkit.course.notebook import checking  # Only the second process needs this slow import.
 
     if find_course() is None:
-        _use_learners_copy()
+        _use_course_elsewhere(file)
     lab = current_course().lab(name)
     try:
         file = file or _default_file(lab)
@@ -84,12 +85,17 @@ def _run_with_graders_hash_seed() -> int:
     return process.wait()
 
 
-def _use_learners_copy() -> None:
-    """Outside a course, use the copy that `labkit start` would open, if there is one."""
+def _use_course_elsewhere(file: Path | None) -> None:
+    """Outside a course, use the file's course, or else the copy that `labkit start` would open."""
     from labkit.course.publish.folders import default_folder, is_started
 
+    for folder in file.resolve().parents if file else ():
+        if (folder / FILE).is_file():
+            use_course(folder)
+            return
     folder = default_folder(Path.cwd())
     if is_started(folder):
+        click.echo(f"Using your course in {folder}. To use another, add --course FOLDER.", err=True)
         use_course(folder)
 
 

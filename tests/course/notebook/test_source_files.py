@@ -201,3 +201,19 @@ def test_a_lab_continues_the_file_that_was_saved_last() -> None:
     assert "0.151" in continued and continued.count("# labkit lab:") == 1
     saved = source_file.as_notebook(continued.encode(), "file")
     assert not BlankAssignment(COURSE, "raft-log").is_answered_in(saved)
+
+
+def test_a_file_is_checked_in_its_own_course_from_any_folder(
+    student: Student, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = write().resolve()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("LABKIT_COURSE", raising=False)
+    assert labkit("check", "first", file).exit_code == 0
+
+
+def test_the_page_leaves_out_the_sections_that_only_run_a_cell() -> None:
+    notebook_cells = cells.read(COURSE.lab("raft-election").notebook).cells
+    text = "\n".join(cell.source for cell in terminal._cells_for_file(notebook_cells))
+    assert "## System model" in text and "## Stage 5" in text
+    assert "## Hand it in" not in text and "cluster.view(" not in text
