@@ -136,3 +136,10 @@ class Client(Client):
 def test_a_client_that_retries_after_its_reply_has_arrived_gets_a_hint():
     part = judge_part(RPC.solution + ENDLESS_CLIENT, "retries", seeds=1, shrinking=0)
     assert "has received a Reply, and still sends the request again" in part.told
+
+
+def test_a_request_that_cannot_be_sent_is_reported_without_a_run() -> None:
+    suite = lab_suite("rpc")
+    program = suite.given.replace("    key: str", "    key: int") + "\n" + suite.solution
+    (part,) = suite.exercise.only("store").evaluate(suite.build(program)).parts
+    assert "could not be sent" in part.message and part.counterexample is None
