@@ -201,7 +201,8 @@ def _overlapping_write(past: Past, entries: list[Entry], write: Call, key: str) 
         transactions.sort(key=lambda transaction: entries.index(transaction[0][0]))
         (early_entries, early), ((intruder, *late_entries), late) = transactions
         facts = [entry.cite(early) for entry in early_entries]
-        facts.append(intruder.cite(late, f", before {early.client}'s {early_entries[-1].kind}"))
+        clash = f", although {early.client}'s needs {key} too, and has not had its "
+        facts.append(intruder.cite(late, clash + early_entries[-1].kind))
         facts += [entry.cite(late) for entry in late_entries]
         hint = (
             f"The commands of {describe_request(early)} and {describe_request(late)} alternate, "

@@ -135,11 +135,17 @@ def cite_copy(past: Past, entry: Entry, key: str, word: str) -> list[Evidence]:
     """Cite a command that brings a group a copy of a key without a word, and its first sending."""
     action = f"Group {group_of(entry.step.node)} applies"
     requests = [
-        request for request in past.sent(kind="Do") if _decoded(request["command"]) == entry.command
+        request
+        for request in past.sent(kind="Do")
+        if _decoded(request["command"]) == entry.command
+        if group_of(request.sender) != group_of(request.receiver)
     ]
     if not requests:
         return [cite(entry.step, f"{action} {entry.kind}, whose copy of {key} lacks {word!r}")]
     first = requests[0]
     text = f"{action} the {entry.kind} from {first.time:.3f} s, whose copy of {key} lacks {word!r}"
-    origin = f"{first.sender} first sends {entry.kind}, with {key} = {entry.copy_of(key)!r}"
+    origin = (
+        f"{first.sender} begins to hand {key} = {entry.copy_of(key)!r} over to group "
+        f"{group_of(first.receiver)}, in {entry.kind}"
+    )
     return [cite(entry.step, text), cite(first.step or first, origin)]

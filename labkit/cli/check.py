@@ -89,10 +89,11 @@ def _use_course_elsewhere(file: Path | None) -> None:
     """Outside a course, use the file's course, or else the copy that `labkit start` would open."""
     from labkit.course.publish.folders import default_folder, is_started
 
-    for folder in file.resolve().parents if file else ():
-        if (folder / FILE).is_file():
-            use_course(folder)
-            return
+    if file is not None:
+        for folder in file.resolve().parents:
+            if (folder / FILE).is_file():
+                use_course(folder)
+                return
     folder = default_folder(Path.cwd())
     if is_started(folder):
         click.echo(f"Using your course in {folder}. To use another, add --course FOLDER.", err=True)

@@ -16,7 +16,7 @@ def facts_of(lab: str, stage: int, program: str) -> list[str]:
 @pytest.mark.parametrize(
     ("lab", "stage", "phrase"),
     [
-        ("replicated-store", 2, "replies with 'eggs', although that is not committed"),
+        ("replicated-store", 2, "puts 'eggs' into a reply, although that is not committed"),
         ("replicated-store", 4, "with another request, Append("),
         ("shards", 4, "sends Shard, with 'pears'"),
         ("shards", 6, "the old copy of shard 0"),
