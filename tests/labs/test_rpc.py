@@ -138,8 +138,8 @@ def test_a_client_that_retries_after_its_reply_has_arrived_gets_a_hint():
     assert "has received a Reply, and still sends the request again" in part.told
 
 
-def test_a_request_that_cannot_be_sent_is_reported_without_a_run() -> None:
+def test_a_request_that_cannot_be_sent_is_reported_although_no_node_has_booted() -> None:
     suite = lab_suite("rpc")
     program = suite.given.replace("    key: str", "    key: int") + "\n" + suite.solution
-    (part,) = suite.exercise.only("store").evaluate(suite.build(program)).parts
-    assert "could not be sent" in part.message and part.counterexample is None
+    result = suite.exercise.only("store").evaluate(suite.build(program), is_interactive=True)
+    assert "could not be sent" in result._repr_mimebundle_()["text/html"]

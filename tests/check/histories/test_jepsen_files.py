@@ -1,7 +1,7 @@
 """Jepsen's files can be checked unchanged, and malformed ones are rejected with a line number."""
 
 import pytest
-from tests.check.test_check_command import run
+from tests.check.test_history_command import run
 
 from labkit import LabkitError
 from labkit.check import History, timeline
