@@ -1,7 +1,7 @@
 """Without any drawing code, the cards show what the replicas hold and where they disagree."""
 
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import pytest
 
@@ -146,10 +146,48 @@ def test_constants_are_left_out_first_and_then_the_last_attributes_and_a_note_co
     replay = Replay(crowded(size), at=0.1)
     shown = words(replay.first_frame().svg)
     names = list(dict.fromkeys(word for word in shown if word.startswith(("limit", "count"))))
-    assert names
-    assert names == [f"count{number}" for number in range(len(names))]
-    assert shown.count(f"+{25 - len(names)}") == size
+    counters = [name for name in names if name.startswith("count")]
+    assert counters
+    assert counters == [f"count{number}" for number in range(len(counters))]
+    if len(counters) < 20:  # A setting is narrower, so one may fit into the rest of a line.
+        assert len(names) <= len(counters) + 1
+    assert shown.count(f"+{25 - len(names)}") == (size if len(names) < 25 else 0)
     assert plan_problems(replay.footage().story["plan"]) == []
+
+
+def test_a_card_with_height_to_spare_continues_on_further_lines():
+    shown = words(Replay(crowded(size=1), at=0.1).first_frame().svg)
+    assert {"count0", "count19", "limit4"} <= set(shown)
+
+
+@pytest.mark.parametrize("max_width", range(150, 600, 50))
+def test_neither_a_collection_nor_its_empty_columns_displace_a_single_value(max_width):
+    rows = last_elements(booted(a=[0] * 5, b=[0] * 5, c=[0] * 5, total=0))
+    demands = {
+        name_of(row): replace(demand_of(row, is_live=True), has_changed=True) for row in rows
+    }
+    line = line_of_tables(demands, max_width, height=28)
+    assert "total" in [room["slot"] for room in line.rooms]
+    assert line.width <= max_width
+
+
+def test_the_parts_of_an_object_are_none_on_a_node_that_has_none_yet():
+    @dataclass
+    class Job:
+        number: int
+
+    class Worker(Node):
+        def start(self):
+            self.job = None
+            if self.id == "n1":
+                self.after(0.01, self.begin)
+
+        def begin(self):
+            self.job = Job(7)
+
+    cluster = Cluster(Worker, size=2)
+    cluster.run(0.1)
+    assert list(map(texts, last_elements(cluster, "n2"))) == [{"job.number": "None"}]
 
 
 @pytest.mark.parametrize("declared", [{}, {"show": ["count0"]}])
