@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
+from itertools import zip_longest
 from pathlib import Path
 
 from labkit.authoring import Exercise
@@ -178,12 +179,16 @@ class CourseText:
         return f"Unit {entry.number}{remark}: {link} {entry.question}".rstrip()
 
 
-def _up_to_next_unit(entries: Iterable[Unit | Lab]) -> list[Unit | Lab]:
-    """Return the first entries, up to a unit or to a lab that belongs to no unit."""
+def _up_to_next_unit(entries: Sequence[Unit | Lab]) -> list[Unit | Lab]:
+    """Return the first entries, up to a unit or to a lab that belongs to no unit.
+
+    Such a lab ends the list only if no unit's lab comes next, which would otherwise lose its link.
+    """
     successors = []
-    for entry in entries:
+    for entry, following in zip_longest(entries, entries[1:]):
         successors.append(entry)
-        if isinstance(entry, Unit) or entry.unit is None:
+        precedes_units_lab = isinstance(following, Lab) and following.unit is not None
+        if isinstance(entry, Unit) or (entry.unit is None and not precedes_units_lab):
             break
     return successors
 
