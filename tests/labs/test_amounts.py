@@ -42,6 +42,7 @@ CURVES = [
 ]
 BARS = [
     ("gossip", "has-no-fast-path", "fast"),
+    ("mapreduce", "has-no-backups", "straggler"),
 ]
 
 

@@ -170,6 +170,11 @@ def test_next_follows_the_weeks_when_a_lab_is_postponed(course: Course) -> None:
     assert text.of_cell("{{next}}", course.unit("clocks")).startswith("- Lab (week 2):")
 
 
+def test_a_lab_without_a_unit_does_not_hide_the_lab_of_the_unit_before_it() -> None:
+    links = CourseText(COURSE).of_cell("{{next}}", COURSE.unit("files"))
+    assert "mapreduce.ipynb" in links and "file-system.ipynb" in links
+
+
 def test_next_follows_the_default_plan_marks_electives_and_names_no_week(course: Course) -> None:
     with course.file.open("a") as file:
         file.write("""

@@ -1,0 +1,472 @@
+"""Finds out why a job is wrong, late or unfinished.
+
+Only the given messages are read, so what is said here is true of any coordinator.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from itertools import pairwise
+from statistics import mode
+
+from labkit.authoring import Amount, Call, Envelope, Evidence, Past, Step, Violation, cite, id_list
+
+COORDINATOR = "coord"
+CLIENT = "ann"
+REQUESTS = ("Map", "Reduce")
+REPLIES = ("Mapped", "Reduced", "Missing")
+# A restart explains a stall only if it is at most this many seconds ago.
+RECENT_RESTART = 3.0
+# A task that has not been tried for this many seconds is not just waiting for a timeout.
+GIVEN_UP = 15.0
+# In this many seconds, an idle worker could have done most of a waiting task.
+TASK_WAIT = 0.4
+# A task that has run for this many seconds, twice the usual time, could have had a backup.
+LONG_WAIT = 1.0
+
+
+@dataclass(frozen=True)
+class Story:
+    """The cause of a violation: a clause for the verdict, and the facts that show it."""
+
+    diagnosis: str
+    clause: str
+    evidence: list[Evidence]
+    hint: str = ""
+
+    def violation(self, verdict: str, amount: Amount | None = None) -> Violation:
+        return Violation(
+            f"{verdict}: {self.clause}",
+            [COORDINATOR],
+            self.hint,
+            self.diagnosis,
+            evidence=self.evidence,
+            amount=amount,
+        )
+
+
+@dataclass
+class Execution:
+    """One attempt to run a task on a worker, and how it has ended."""
+
+    request: Envelope
+    reply: Envelope | None = None
+    replaced_in: Step | None = None  # the step in which the worker began another task
+    crash: Evidence | None = None  # the worker's crash before it could reply
+    restart: Step | None = None  # the coordinator's restart, which has ended its call
+
+    @property
+    def task(self) -> str:
+        return str(self.request["task"])
+
+    @property
+    def worker(self) -> str:
+        return self.request.receiver
+
+    def was_reported(self, *kinds: str) -> bool:
+        """Return whether a reply of one of these kinds has reached the coordinator."""
+        reply = self.reply
+        if reply is None or self.restart is not None:
+            return False
+        return reply.kind in kinds and reply.delivered is not None
+
+    def cite_start(self, remark: str = "") -> Evidence:
+        return cite(self.request, f"gives {self.task} to {self.worker}{remark}", key=self.task)
+
+
+def first_call(past: Past, kind: str) -> Call:
+    return next(call for call in past.calls if call.kind == kind)
+
+
+def _workers(past: Past) -> list[str]:
+    return [node for node in past.nodes if node != COORDINATOR]
+
+
+def _of_kinds(messages: Iterable[Envelope], kinds: tuple[str, ...]) -> list[Envelope]:
+    return [message for message in messages if message.kind in kinds]
+
+
+def _of_task(executions: list[Execution], task: str) -> list[Execution]:
+    return [execution for execution in executions if execution.task == task]
+
+
+def _crash_after(past: Past, worker: str, seq: int, text: str) -> Evidence | None:
+    """Cite a worker's first crash after an event, if it has had one."""
+    for fault in past.faults:
+        if fault.kind == "crash" and fault.node == worker and fault.seq > seq:
+            return cite(fault, text)
+    return None
+
+
+def _executions(past: Past) -> list[Execution]:
+    """Return all executions, in the order in which the coordinator has asked for them."""
+    requests = _of_kinds(past.sent(COORDINATOR), REQUESTS)
+    executions = {request.id: Execution(request) for request in requests}
+    for worker in _workers(past):
+        current = None
+        for step in past.steps(worker):
+            if current is not None and step.cause == "boot":
+                current = None
+            if step.message is not None and step.message.id in executions:
+                if current is not None:
+                    current.replaced_in = step
+                current = executions[step.message.id]
+            replies = _of_kinds(step.sent, REPLIES)
+            if current is not None and replies:
+                current.reply = replies[0]
+                current = None
+
+    for execution in executions.values():
+        if execution.reply is None and execution.replaced_in is None:
+            text = f"{execution.worker} crashes before it has finished {execution.task}"
+            execution.crash = _crash_after(past, execution.worker, execution.request.seq, text)
+        execution.restart = _restart_during(past, execution)
+    return list(executions.values())
+
+
+def _restart_during(past: Past, execution: Execution) -> Step | None:
+    """Return the coordinator's restart before the end of an execution, if there was one."""
+    reply = execution.reply
+    if reply is not None and reply.request is not None and reply.delivered is not None:
+        end = reply.delivered  # Unlike a handler, a call does not get its reply after a restart.
+    elif execution.replaced_in is not None:
+        end = execution.replaced_in.time
+    else:
+        return None
+    boots = past.boots(COORDINATOR, since=execution.request.time)
+    restarts = [boot for boot in boots if boot.seq > execution.request.seq and boot.time < end]
+    return restarts[0] if restarts else None
+
+
+def _arrival(past: Past, message: Envelope) -> Step | None:
+    for step in past.steps(message.receiver, since=message.time):
+        if step.message is not None and step.message.id == message.id:
+            return step
+    return None
+
+
+def _cite_arrival(past: Past, message: Envelope, text: str) -> Evidence:
+    """Cite the step in which a message has arrived, or else the message."""
+    return cite(_arrival(past, message) or message, text)
+
+
+def _where_recorded(past: Past, reply: Envelope) -> str:
+    """Return an attribute in which the coordinator has entered a reply's task, or ""."""
+    step = _arrival(past, reply)
+    for name, value in step.changed.items() if step else ():
+        if isinstance(value, dict) and reply["task"] in value:
+            return name
+    return ""
+
+
+def _cite_job(past: Past) -> Evidence:
+    run = first_call(past, "Run")
+    text = f"asks for a job of {len(run.request['maps']) + len(run.request['reduces'])} tasks"
+    return cite(run, text, at_request=True)
+
+
+def _cite_last_reply(past: Past) -> list[Evidence]:
+    replies = _of_kinds(past.received(COORDINATOR), REPLIES)
+    if not replies:
+        return []
+    text = f"hears about {replies[-1]['task']}, and then from no worker ever again"
+    return [_cite_arrival(past, replies[-1], text)]
+
+
+# --- A wrong result
+
+
+def why_miscounted(past: Past, result: Envelope, word: str, expected: int) -> Violation:
+    """Explain why a result has the wrong count for a word."""
+    count = result["counts"].get(word)
+    claim = f'lacks "{word}"' if count is None else f'has {count} for "{word}"'
+    ending = cite(result, f"sends a Result that {claim}")
+    story = _miscount_story(past, word, count or 0, expected, ending)
+    return story.violation(f"the Result {claim}, although the input has {expected}")
+
+
+def _miscount_story(past: Past, word: str, count: int, expected: int, ending: Evidence) -> Story:
+    job = first_call(past, "Run").request
+    chunks = first_call(past, "Load").request["chunks"]
+    reduced = [execution for execution in _executions(past) if execution.was_reported("Reduced")]
+    reports = [execution for execution in reduced if word in execution.reply["counts"]]
+    facts = [
+        cite(report.reply, f'finishes {report.task}: {report.reply["counts"][word]} for "{word}"')
+        for report in reports
+    ]
+
+    if count > expected and len(reports) > 1:
+        clause = f"{reports[0].task} has been run {len(reports)} times"
+        hint = "Are the counts of each execution added, instead of those of each task?"
+        return Story("counted-twice", clause, [ending, *facts[:3]], hint)
+
+    for execution in reports or reduced:
+        sources = execution.request["sources"]
+        omitted = [task for task in chunks if task not in sources and word in chunks[task].split()]
+        if omitted:
+            clause = f"{execution.task} has run without the output of {omitted[0]}"
+            start = execution.cite_start(f", with no source for {omitted[0]}")
+            own_facts = [facts[reports.index(execution)]] if reports else []
+            hint = "A reduce task counts only the output of the map tasks in its `sources`"
+            return Story("early-reduce", clause, [start, *own_facts, ending], hint)
+
+    if reports:
+        clause = f"{reports[-1].task} has reported {reports[-1].reply['counts'][word]}"
+        restart = past.cite_restart(COORDINATOR, after=reports[-1].reply.step)
+        return Story("counts-not-used", clause, [ending, facts[-1], *restart])
+
+    finished = {execution.task for execution in reduced}
+    unfinished = [task for task in job["reduces"] if task not in finished]
+    if not unfinished:
+        return Story("invented", "no reduce task has reported that word", [ending, _cite_job(past)])
+    starts = [
+        execution.cite_start() for execution in _executions(past) if execution.task in unfinished
+    ]
+    clause = f"the coordinator has no counts from {id_list(unfinished)} yet"
+    return Story("early-result", clause, [ending, *(starts[-2:] or [_cite_job(past)])])
+
+
+# --- An unfinished job
+
+
+def why_unfinished(past: Past) -> Story:
+    """Find the task that holds up the job, and tell what has become of it."""
+    job = first_call(past, "Run").request
+    executions = _executions(past)
+    if story := _forgotten_progress(past, executions):
+        return story
+
+    reduced = [execution for execution in executions if execution.was_reported("Reduced")]
+    if {execution.task for execution in reduced} >= set(job["reduces"]):
+        last = max((execution.reply for execution in reduced), key=lambda reply: reply.delivered)
+        evidence = [
+            _cite_arrival(past, last, f"gets the counts of {last['task']}"),
+            _cite_job(past),
+        ]
+        return Story("no-result", "every reduce task has reported, but no Result is sent", evidence)
+
+    # A task that has failed says more than one that has merely never had its turn.
+    started = {execution.task for execution in executions}
+    for phase in (job["maps"], job["reduces"]):
+        for task in sorted(phase, key=lambda task: task not in started):
+            if story := _task_story(past, task, executions):
+                return story
+    raise RuntimeError("an unfinished job has an unfinished task")
+
+
+def _forgotten_progress(past: Past, executions: list[Execution]) -> Story | None:
+    """Tell of a finished task that is run again after a restart, if restarts are still going on."""
+    boots = past.boots(COORDINATOR)
+    for earlier_boot, restart in reversed(list(pairwise(boots))):
+        if restart.time < past.now - RECENT_RESTART:
+            break
+        for done in executions:
+            if not done.was_reported("Mapped", "Reduced"):
+                continue
+            task = done.task
+            own = _of_task(executions, task)
+            repeats = [execution for execution in own if execution.request.seq > restart.seq]
+            if repeats and earlier_boot.time < done.reply.delivered < restart.time:
+                evidence = [
+                    repeats[0].cite_start(", although it was done"),
+                    _cite_arrival(past, done.reply, f"learns that {task} is done"),
+                    cite(restart, "restarts", attribute=_where_recorded(past, done.reply)),
+                    done.cite_start(),
+                ]
+                clause = f"the restarted coordinator runs {task} again, {len(own)} times in all"
+                hint = "What does the coordinator know about this task after the restart?"
+                return Story("forgets-progress", clause, evidence, hint)
+    return None
+
+
+def _task_story(past: Past, task: str, executions: list[Execution]) -> Story | None:
+    """Tell why a task is not done, or return None if it is."""
+    own = _of_task(executions, task)
+    if not own:
+        evidence = [*_cite_last_reply(past), _cite_job(past)]
+        return Story("never-started", f"{task} is never given to a worker", evidence)
+
+    successes = [execution for execution in own if execution.was_reported("Mapped", "Reduced")]
+    if not successes:
+        return _failure_story(past, own)
+    if successes[0].request.kind == "Map":
+        return _lost_output_story(past, successes, executions)
+    return None
+
+
+def _lost_output_story(
+    past: Past, successes: list[Execution], executions: list[Execution]
+) -> Story | None:
+    """Tell of a finished map task, if all its output is lost and a reduce task has said so."""
+    mapped = successes[-1]
+    task = mapped.task
+    mapper = mapped.worker
+    text = f"{mapper} crashes, and loses the output of {task}"
+    losses = [_crash_after(past, success.worker, success.reply.seq, text) for success in successes]
+    complaints = [execution.reply for execution in executions if execution.was_reported("Missing")]
+    complaints = [
+        reply for reply in complaints if task in reply["maps"] and reply.seq > mapped.reply.seq
+    ]
+    if not all(losses) or not complaints:
+        return None
+
+    complaint = min(complaints, key=lambda reply: reply.delivered)
+    later = [execution for execution in executions if execution.request.time >= complaint.delivered]
+    if repeats := _of_task(later, task):
+        return _failure_story(past, repeats)
+
+    evidence = [
+        _cite_arrival(past, complaint, f"learns that the output of {task} is missing"),
+        cite(mapped.reply, f"finishes {task}, and keeps its output", key=task),
+        losses[-1],
+    ]
+    for execution in later:
+        if (execution.request["sources"] or {}).get(task) == mapper:
+            evidence.append(execution.cite_start(f", and still names {mapper} for {task}"))
+            break
+    clause = f"{mapper} has lost the output of {task}, and {task} is never run again"
+    hint = f"No reduce task can succeed until some worker has the output of {task}"
+    return Story("output-not-remade", clause, evidence, hint)
+
+
+def _failure_story(past: Past, executions: list[Execution]) -> Story:
+    """Tell of a task whose executions have all failed, or are still running."""
+    last = executions[-1]
+    failures = [(tried, fate) for tried in executions if (fate := _fate(past, tried))]
+    if not failures:
+        clause = f"{last.worker} is still running {last.task}"
+        return Story("still-running", clause, [last.cite_start(), _cite_job(past)])
+
+    failed, fate = failures[-1]
+    if failed is last and last.request.time < past.now - GIVEN_UP:
+        clause = f"{last.task} fails because {fate.clause}, and is never tried again"
+        evidence = [failed.cite_start(), *fate.evidence, *_cite_last_reply(past)]
+        if last.request.delivered is not None:
+            evidence.append(_cite_arrival(past, last.request, f"begins {last.task}"))
+        hint = (
+            f"Is the coordinator still waiting for {last.worker}, or has it no worker left to ask?"
+        )
+        return Story("never-repeated", clause, evidence, hint)
+
+    # The copies of a task can fail in several ways. The most frequent is what blocks the job.
+    diagnosis = mode(fate.diagnosis for _, fate in failures)
+    failures = [(failed, fate) for failed, fate in failures if fate.diagnosis == diagnosis]
+    evidence = []
+    for failed, fate in failures[-2:]:
+        evidence += [failed.cite_start(" again" if evidence else ""), *fate.evidence]
+    clause = f"{last.task} fails {len(failures)} times because {fate.clause}"
+    if len(failures) == 1:
+        clause = f"{last.task} fails because {fate.clause}"
+    return Story(diagnosis, clause, evidence, fate.hint)
+
+
+def _fate(past: Past, execution: Execution) -> Story | None:
+    """Tell how an execution has failed, or return None if it may still succeed."""
+    task = execution.task
+    request = execution.request
+    reply = execution.reply
+    if request.dropped == "down":
+        hint = "A worker may stay down for good. Does the task ever go to another?"
+        return Story("worker-down", "it is sent to a worker that is down", [], hint)
+    if request.dropped:
+        return Story("message-lost", "the request is lost", [])
+    if execution.crash:
+        return Story("worker-crashes", "its worker crashes", [execution.crash])
+    if execution.restart:
+        fact = cite(execution.restart, f"restarts while {task} is running")
+        return Story("interrupted", "the coordinator restarts meanwhile", [fact])
+    if step := execution.replaced_in:
+        next_task = step.message["task"]
+        text = f"abandons {task} for {next_task}"
+        fact = cite(step, f"abandons {task}, and begins it anew" if next_task == task else text)
+        hint = "A worker abandons its task if it gets another. A map task can take 3 s"
+        return Story("abandoned", "its worker gets a new task before it is done", [fact], hint)
+    if reply is None:
+        return None
+    if reply.kind == "Missing":
+        lost_task = reply["maps"][0]
+        failure = f"cannot fetch the output of {lost_task} from {request['sources'][lost_task]}"
+        return Story("wrong-source", "some map output is not at its source", [cite(reply, failure)])
+    if reply.dropped:
+        fact = cite(reply, f"finishes {task}, but its reply is lost")
+        return Story("message-lost", "the reply is lost", [fact])
+    return None
+
+
+# --- A slow job
+
+
+def why_slow(past: Past, result: Envelope) -> Story:
+    """Find a task that has waited while a worker had nothing to do."""
+    executions = _executions(past)
+    story = _straggler_story(past, executions) or _idle_story(past, executions)
+    if story is None:
+        tasks = [execution.task for execution in executions]
+        starts = [execution.cite_start() for execution in _of_task(executions, mode(tasks or [""]))]
+        clause = f"its {len(set(tasks))} tasks are run {len(tasks)} times"
+        story = Story("slow", clause, starts[:4] or [_cite_job(past)])
+    ending = cite(result, "sends the Result")
+    return Story(story.diagnosis, story.clause, [*story.evidence, ending])
+
+
+def _idle_workers(past: Past, executions: list[Execution], start: float, end: float) -> list[str]:
+    """Return the workers that have had no task from `start` until `end`."""
+    busy = set()
+    for execution in executions:
+        ending = execution.reply or execution.replaced_in
+        if execution.request.time < end and (ending is None or ending.time > start):
+            busy.add(execution.worker)
+    return [worker for worker in _workers(past) if worker not in busy]
+
+
+def _straggler_story(past: Past, executions: list[Execution]) -> Story | None:
+    """Tell of a task that only the straggler has been running, although a worker was free."""
+    slowdown = next((call for call in past.calls if call.kind == "Slow"), None)
+    if slowdown is None:
+        return None
+    straggler = slowdown.node
+    for execution in executions:
+        if execution.worker != straggler:
+            continue
+        task = execution.task
+        backups = [other for other in _of_task(executions, task) if other.worker != straggler]
+        ending = backups[0].request if backups else execution.reply
+        if ending is None or ending.time - execution.request.time < LONG_WAIT:
+            continue
+        idle = _idle_workers(past, executions, ending.time - LONG_WAIT, ending.time)
+        if not idle:
+            continue
+
+        wait = f"{ending.time - execution.request.time:.1f} s"
+        if backups:
+            evidence = [backups[0].cite_start(f" only now, {wait} later")]
+        else:
+            evidence = [cite(ending, f"finishes {task} at last")]
+        slowdown_text = f"becomes {slowdown.request['times']:g} times slower"
+        evidence += [execution.cite_start(), _cite_arrival(past, slowdown.question, slowdown_text)]
+        replies = _of_kinds(past.sent(idle[0]), REPLIES)
+        if earlier := [reply for reply in replies if reply.time < ending.time]:
+            evidence.append(cite(earlier[-1], f"finishes {earlier[-1]['task']}, and is then idle"))
+        clause = f"{task} is left to the straggler {straggler} for {wait}, while {idle[0]} is idle"
+        return Story("no-backup", clause, evidence)
+    return None
+
+
+def _idle_story(past: Past, executions: list[Execution]) -> Story | None:
+    """Tell of a task that begins well after the first of its phase, although a worker was free."""
+    for execution in executions:
+        time = execution.request.time
+        first = next(other for other in executions if other.request.kind == execution.request.kind)
+        is_repeat = execution is not _of_task(executions, execution.task)[0]
+        if is_repeat or time < first.request.time + TASK_WAIT:
+            continue
+        if idle := _idle_workers(past, executions, time - TASK_WAIT, time):
+            evidence = [
+                execution.cite_start(f" only now, although {idle[0]} has been idle"),
+                first.cite_start(),
+            ]
+            verb = "is" if len(idle) == 1 else "are"
+            clause = f"{execution.task} waits while {id_list(idle)} {verb} idle"
+            return Story("idle-workers", clause, evidence)
+    return None
