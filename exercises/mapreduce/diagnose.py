@@ -64,15 +64,33 @@ class Execution:
     def worker(self) -> str:
         return self.request.receiver
 
-    def was_reported(self, *kinds: str) -> bool:
-        """Return whether a reply of one of these kinds has reached the coordinator."""
-        reply = self.reply
-        if reply is None or self.restart is not None:
-            return False
-        return reply.kind in kinds and reply.delivered is not None
-
     def cite_start(self, remark: str = "") -> Evidence:
         return cite(self.request, f"gives {self.task} to {self.worker}{remark}", key=self.task)
+
+
+@dataclass(frozen=True)
+class Report:
+    """The reply to an execution, and the time at which it has reached the coordinator."""
+
+    execution: Execution
+    reply: Envelope
+    time: float
+
+    @property
+    def task(self) -> str:
+        return self.execution.task
+
+
+def _reports(executions: list[Execution], *kinds: str) -> list[Report]:
+    """Return the replies of these kinds that the coordinator has got, in that order."""
+    reports = []
+    for execution in executions:
+        reply = execution.reply
+        if reply is None or reply.delivered is None or execution.restart is not None:
+            continue
+        if reply.kind in kinds:
+            reports.append(Report(execution, reply, reply.delivered))
+    return sorted(reports, key=lambda report: report.time)
 
 
 def first_call(past: Past, kind: str) -> Call:
@@ -154,7 +172,9 @@ def _cite_arrival(past: Past, message: Envelope, text: str) -> Evidence:
 def _where_recorded(past: Past, reply: Envelope) -> str:
     """Return an attribute in which the coordinator has entered a reply's task, or ""."""
     step = _arrival(past, reply)
-    for name, value in step.changed.items() if step else ():
+    if step is None:
+        return ""
+    for name, value in step.changed.items():
         if isinstance(value, dict) and reply["task"] in value:
             return name
     return ""
@@ -187,42 +207,41 @@ def why_miscounted(past: Past, result: Envelope, word: str, expected: int) -> Vi
 
 
 def _miscount_story(past: Past, word: str, count: int, expected: int, ending: Evidence) -> Story:
-    job = first_call(past, "Run").request
     chunks = first_call(past, "Load").request["chunks"]
-    reduced = [execution for execution in _executions(past) if execution.was_reported("Reduced")]
-    reports = [execution for execution in reduced if word in execution.reply["counts"]]
-    facts = [
-        cite(report.reply, f'finishes {report.task}: {report.reply["counts"][word]} for "{word}"')
-        for report in reports
-    ]
+    executions = _executions(past)
+    reduced = _reports(executions, "Reduced")
+    reports = [report for report in reduced if word in report.reply["counts"]]
+
+    def cite_count(report: Report) -> Evidence:
+        reported = report.reply["counts"].get(word, 0)
+        return cite(report.reply, f'finishes {report.task}: {reported} for "{word}"')
 
     if count > expected and len(reports) > 1:
         clause = f"{reports[0].task} has been run {len(reports)} times"
         hint = "Are the counts of each execution added, instead of those of each task?"
-        return Story("counted-twice", clause, [ending, *facts[:3]], hint)
+        return Story("counted-twice", clause, [ending, *map(cite_count, reports[:3])], hint)
 
-    for execution in reports or reduced:
-        sources = execution.request["sources"]
+    for report in reports or reduced:
+        sources = report.execution.request["sources"]
         omitted = [task for task in chunks if task not in sources and word in chunks[task].split()]
         if omitted:
-            clause = f"{execution.task} has run without the output of {omitted[0]}"
-            start = execution.cite_start(f", with no source for {omitted[0]}")
-            own_facts = [facts[reports.index(execution)]] if reports else []
+            clause = f"{report.task} has run without the output of {omitted[0]}"
+            start = report.execution.cite_start(f", with no source for {omitted[0]}")
             hint = "A reduce task counts only the output of the map tasks in its `sources`"
-            return Story("early-reduce", clause, [start, *own_facts, ending], hint)
+            return Story("early-reduce", clause, [start, cite_count(report), ending], hint)
 
     if reports:
-        clause = f"{reports[-1].task} has reported {reports[-1].reply['counts'][word]}"
-        restart = past.cite_restart(COORDINATOR, after=reports[-1].reply.step)
-        return Story("counts-not-used", clause, [ending, facts[-1], *restart])
+        last = reports[-1]
+        clause = f"{last.task} has reported {last.reply['counts'][word]}"
+        restarts = [cite(boot, "restarts") for boot in past.boots(COORDINATOR, since=last.time)]
+        return Story("counts-not-used", clause, [ending, cite_count(last), *restarts[:1]])
 
-    finished = {execution.task for execution in reduced}
-    unfinished = [task for task in job["reduces"] if task not in finished]
+    finished = {report.task for report in reduced}
+    reduces = first_call(past, "Run").request["reduces"]
+    unfinished = [task for task in reduces if task not in finished]
     if not unfinished:
         return Story("invented", "no reduce task has reported that word", [ending, _cite_job(past)])
-    starts = [
-        execution.cite_start() for execution in _executions(past) if execution.task in unfinished
-    ]
+    starts = [execution.cite_start() for execution in executions if execution.task in unfinished]
     clause = f"the coordinator has no counts from {id_list(unfinished)} yet"
     return Story("early-result", clause, [ending, *(starts[-2:] or [_cite_job(past)])])
 
@@ -237,13 +256,11 @@ def why_unfinished(past: Past) -> Story:
     if story := _forgotten_progress(past, executions):
         return story
 
-    reduced = [execution for execution in executions if execution.was_reported("Reduced")]
-    if {execution.task for execution in reduced} >= set(job["reduces"]):
-        last = max((execution.reply for execution in reduced), key=lambda reply: reply.delivered)
-        evidence = [
-            _cite_arrival(past, last, f"gets the counts of {last['task']}"),
-            _cite_job(past),
-        ]
+    reduced = _reports(executions, "Reduced")
+    if {report.task for report in reduced} >= set(job["reduces"]):
+        last = reduced[-1]
+        arrival = _cite_arrival(past, last.reply, f"gets the counts of {last.task}")
+        evidence = [arrival, _cite_job(past)]
         return Story("no-result", "every reduce task has reported, but no Result is sent", evidence)
 
     # A task that has failed says more than one that has merely never had its turn.
@@ -261,18 +278,16 @@ def _forgotten_progress(past: Past, executions: list[Execution]) -> Story | None
     for earlier_boot, restart in reversed(list(pairwise(boots))):
         if restart.time < past.now - RECENT_RESTART:
             break
-        for done in executions:
-            if not done.was_reported("Mapped", "Reduced"):
-                continue
+        for done in _reports(executions, "Mapped", "Reduced"):
             task = done.task
             own = _of_task(executions, task)
             repeats = [execution for execution in own if execution.request.seq > restart.seq]
-            if repeats and earlier_boot.time < done.reply.delivered < restart.time:
+            if repeats and earlier_boot.time < done.time < restart.time:
                 evidence = [
                     repeats[0].cite_start(", although it was done"),
                     _cite_arrival(past, done.reply, f"learns that {task} is done"),
                     cite(restart, "restarts", attribute=_where_recorded(past, done.reply)),
-                    done.cite_start(),
+                    done.execution.cite_start(),
                 ]
                 clause = f"the restarted coordinator runs {task} again, {len(own)} times in all"
                 hint = "What does the coordinator know about this task after the restart?"
@@ -287,39 +302,41 @@ def _task_story(past: Past, task: str, executions: list[Execution]) -> Story | N
         evidence = [*_cite_last_reply(past), _cite_job(past)]
         return Story("never-started", f"{task} is never given to a worker", evidence)
 
-    successes = [execution for execution in own if execution.was_reported("Mapped", "Reduced")]
+    successes = _reports(own, "Mapped", "Reduced")
     if not successes:
         return _failure_story(past, own)
-    if successes[0].request.kind == "Map":
+    if successes[0].reply.kind == "Mapped":
         return _lost_output_story(past, successes, executions)
     return None
 
 
 def _lost_output_story(
-    past: Past, successes: list[Execution], executions: list[Execution]
+    past: Past, successes: list[Report], executions: list[Execution]
 ) -> Story | None:
     """Tell of a finished map task, if all its output is lost and a reduce task has said so."""
     mapped = successes[-1]
     task = mapped.task
-    mapper = mapped.worker
+    mapper = mapped.reply.sender
     text = f"{mapper} crashes, and loses the output of {task}"
-    losses = [_crash_after(past, success.worker, success.reply.seq, text) for success in successes]
-    complaints = [execution.reply for execution in executions if execution.was_reported("Missing")]
+    losses = [_crash_after(past, done.reply.sender, done.reply.seq, text) for done in successes]
+    loss = losses[-1]
     complaints = [
-        reply for reply in complaints if task in reply["maps"] and reply.seq > mapped.reply.seq
+        report
+        for report in _reports(executions, "Missing")
+        if task in report.reply["maps"] and report.time > mapped.time
     ]
-    if not all(losses) or not complaints:
+    if loss is None or not all(losses) or not complaints:
         return None
 
-    complaint = min(complaints, key=lambda reply: reply.delivered)
-    later = [execution for execution in executions if execution.request.time >= complaint.delivered]
+    complaint = complaints[0]
+    later = [execution for execution in executions if execution.request.time >= complaint.time]
     if repeats := _of_task(later, task):
         return _failure_story(past, repeats)
 
     evidence = [
-        _cite_arrival(past, complaint, f"learns that the output of {task} is missing"),
+        _cite_arrival(past, complaint.reply, f"learns that the output of {task} is missing"),
         cite(mapped.reply, f"finishes {task}, and keeps its output", key=task),
-        losses[-1],
+        loss,
     ]
     for execution in later:
         if (execution.request["sources"] or {}).get(task) == mapper:
@@ -376,7 +393,8 @@ def _fate(past: Past, execution: Execution) -> Story | None:
     if execution.restart:
         fact = cite(execution.restart, f"restarts while {task} is running")
         return Story("interrupted", "the coordinator restarts meanwhile", [fact])
-    if step := execution.replaced_in:
+    step = execution.replaced_in
+    if step is not None and step.message is not None:
         next_task = step.message["task"]
         text = f"abandons {task} for {next_task}"
         fact = cite(step, f"abandons {task}, and begins it anew" if next_task == task else text)
@@ -423,7 +441,7 @@ def _idle_workers(past: Past, executions: list[Execution], start: float, end: fl
 def _straggler_story(past: Past, executions: list[Execution]) -> Story | None:
     """Tell of a task that only the straggler has been running, although a worker was free."""
     slowdown = next((call for call in past.calls if call.kind == "Slow"), None)
-    if slowdown is None:
+    if slowdown is None or slowdown.question is None:
         return None
     straggler = slowdown.node
     for execution in executions:
