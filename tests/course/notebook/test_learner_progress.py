@@ -112,7 +112,9 @@ def test_overview_shows_every_won_goal_and_the_parts_of_the_course() -> None:
         record_win("two leaders", goal)
     html = unescape(overview().html)
     assert "★ 2 goals won" in html and all(f"★ {goal}" in html for goal in goals)
-    assert html.count("</section>") == len({unit.part for unit in COURSE.units}) == 8
+    parts = {unit.part for unit in COURSE.units}
+    assert len(parts) == 8
+    assert html.count("</section>") == len(parts) + 1  # mapreduce has no unit, and so no part.
 
 
 @pytest.mark.usefixtures("slow")

@@ -93,10 +93,12 @@ def test_a_learners_plan_is_remembered_and_decides_what_follows_a_lab() -> None:
 @pytest.mark.usefixtures("slow")
 def test_the_start_page_shows_the_survey_and_marks_the_rest_as_electives() -> None:
     survey = COURSE.plan("survey")
+    # A lab without a unit has a tile of its own, like a unit. The survey has no such lab.
+    lab_tiles = [lab.unit for lab in COURSE.labs].count(None)
     for page in (overview().html, (COURSE.root / START).read_text("utf-8")):
         assert f"Survey: {len(survey.units)} units" in page
-        assert page.count(">Elective<") == len(COURSE.units) - len(survey.units)
-        assert page.count("Elective lab:") == len(COURSE.labs) - len(survey.labs)
+        assert page.count(">Elective<") == len(COURSE.units) - len(survey.units) + lab_tiles
+        assert page.count("Elective lab:") == len(COURSE.labs) - len(survey.labs) - lab_tiles
 
 
 def test_a_learner_whose_plan_was_removed_follows_the_default() -> None:
