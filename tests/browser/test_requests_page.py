@@ -8,13 +8,13 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Fault, Message, Node, on
-from labkit.view.director import Focus
 from labkit.view.live import LiveView
 from labkit.view.requests import RequestButtons
 from tests.harness.browser import drawn
 from tests.harness.challenge_page import mount
 from tests.harness.projector import Animation, Projector
-from tests.view.test_requests import Store, click, listed, numbered, view_of
+from tests.view.test_requests import Store, click, listed, view_of
+from tests.view.test_tables import crowded
 
 CLICK_THREE_TIMES = "button => { button.click(); button.click(); button.click(); }"
 
@@ -69,6 +69,32 @@ def test_the_menus_of_two_nodes_cut_both_off_and_close(page: Page, cluster: Clus
     assert len(cluster.faults) == 2
 
 
+@pytest.mark.parametrize("uses_keyboard", [False, True])
+def test_the_count_of_omitted_attributes_opens_them(page: Page, monkeypatch, uses_keyboard):
+    cluster = crowded()
+    show(page, LiveView(cluster, Mock(time=lambda: 0.0), speed=None), monkeypatch)
+    count = page.get_by_role("button", name="show all attributes of n2")
+    if uses_keyboard:
+        page.locator("[data-node=n2]").press("Tab")
+        expect(count).to_be_focused()
+        page.keyboard.press("Enter")
+    else:
+        count.click()
+    expect(page.locator(".lk-inspector dt")).to_have_count(25)
+    expect(page.locator(".lk-inspector dt").first).to_be_visible()
+
+
+@pytest.mark.usefixtures("view")
+def test_inspect_leaves_the_picture_the_caption_and_the_button_where_they_are(page: Page):
+    page.set_viewport_size({"width": 950, "height": 650})  # as beside JupyterLab's file browser
+    play_to_rest(page)
+    parts = [page.locator(part) for part in ("[data-node=n5]", ".lk-caption", ".lk-play")]
+    boxes = [part.bounding_box() for part in parts]
+    page.get_by_role("button", name="Inspect").click()
+    expect(page.locator(".lk-inspector")).to_be_in_viewport(ratio=1)
+    assert [part.bounding_box() for part in parts] == boxes
+
+
 @pytest.mark.usefixtures("view")
 def test_the_first_move_starts_the_run_and_a_click_on_the_timeline_pauses_it(
     page: Page, cluster: Cluster
@@ -89,14 +115,14 @@ def hurry(page: Page) -> None:
 
 
 def leave_unstarted(page: Page) -> None:
-    expect(page.locator(".lk-hold")).to_have_text("Pause")
+    expect(page.locator(".lk-play")).to_have_text("Continue")
 
 
 def play_to_rest(page: Page) -> None:
     hurry(page)
     page.get_by_role("button", name="Get x").click()
     expect(page.locator(".lk-outcome")).to_be_visible()
-    expect(page.locator(".lk-hold")).to_be_visible()
+    expect(page.locator(".lk-play")).to_have_text("Pause")
 
 
 def play_a_fork_to_rest(page: Page) -> None:
@@ -115,8 +141,8 @@ def rewind(page: Page) -> None:
 
 def stage_a_race(page: Page) -> None:
     """Send two requests from a paused view, and check that both wait for Continue."""
-    expect(page.get_by_role("button", name="Paused")).to_be_visible()
     play = page.locator(".lk-play")
+    expect(play).to_have_text("Continue")
     for number, node in enumerate(["n1", "n2"], start=1):
         page.get_by_role("button", name=f"Ask {node}").click()
         page.get_by_role("button", name="Put x=").click()
@@ -139,20 +165,13 @@ def times_of_puts(view: LiveView) -> list[float]:
 @pytest.mark.parametrize("prepare", [leave_unstarted, play_to_rest, play_a_fork_to_rest])
 def test_a_request_plays_at_once_unless_the_reader_has_paused(page: Page, prepare):
     prepare(page)
+    hurry(page)
     page.get_by_role("button", name="Put x=").click()
-    expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
-    expect(page.locator(".lk-hold")).to_be_hidden()
+    expect(page.locator(".lk-reply", has_text="Done")).to_be_visible()
 
 
-@pytest.mark.parametrize("prepare", [leave_unstarted, play_to_rest])
-@pytest.mark.parametrize("focus", [Focus(), Focus(end=100.0)], ids=["moving", "story"])
-def test_a_view_that_stands_still_can_be_paused_for_a_race(
-    page: Page, cluster: Cluster, monkeypatch, prepare, focus
-):
-    buttons = RequestButtons(numbered, cluster)
-    view = LiveView(cluster, Mock(time=lambda: 0.0), speed=None, buttons=buttons, focus=focus)
-    show(page, view, monkeypatch)
-    prepare(page)
+def test_a_view_at_rest_can_be_paused_for_a_race(page: Page, view):
+    play_to_rest(page)
     page.get_by_role("button", name="Pause").click()
     stage_a_race(page)
     first, second = times_of_puts(view)
@@ -184,7 +203,7 @@ def test_continue_ends_a_pause_at_rest_in_which_nothing_was_sent(page: Page):
     page.get_by_role("button", name="Pause").press("Enter")
     expect(page.get_by_role("button", name="Continue", disabled=False)).to_be_focused()
     page.keyboard.press("Enter")
-    expect(page.locator(".lk-hold")).to_have_text("Pause")
+    expect(page.locator(".lk-play")).to_have_text("Pause")
 
 
 class Order(Message):
