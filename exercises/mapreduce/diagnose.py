@@ -1,10 +1,12 @@
 """Finds out why a job is wrong, late or unfinished.
 
-Only the given messages are read, so what is said here is true of any coordinator.
+The facts come from messages and faults. They do not show what a coordinator has made of a reply,
+which it may have discarded or no longer waited for. So the choice of a story is a heuristic.
 """
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import pairwise
@@ -22,13 +24,13 @@ RECENT_RESTART = 3.0
 GIVEN_UP = 15.0
 # In this many seconds, an idle worker could have done most of a waiting task.
 TASK_WAIT = 0.4
-# A task that has run for this many seconds, twice the usual time, could have had a backup.
-LONG_WAIT = 1.0
+# A task that has run for this many seconds has outlasted any chunk of a small job.
+LONG_WAIT = 1.5
 
 
 @dataclass(frozen=True)
 class Story:
-    """The cause of a violation: a clause for the verdict, and the facts that show it."""
+    """The cause of a violation: a clause for the verdict, if any, and the facts that show it."""
 
     diagnosis: str
     clause: str
@@ -37,7 +39,7 @@ class Story:
 
     def violation(self, verdict: str, amount: Amount | None = None) -> Violation:
         return Violation(
-            f"{verdict}: {self.clause}",
+            f"{verdict}: {self.clause}" if self.clause else verdict,
             [COORDINATOR],
             self.hint,
             self.diagnosis,
@@ -65,7 +67,8 @@ class Execution:
         return self.request.receiver
 
     def cite_start(self, remark: str = "") -> Evidence:
-        return cite(self.request, f"gives {self.task} to {self.worker}{remark}", key=self.task)
+        text = f"{COORDINATOR} gives {self.task} to {self.worker}{remark}"
+        return cite(self.request, text, key=self.task)
 
 
 @dataclass(frozen=True)
@@ -82,7 +85,7 @@ class Report:
 
 
 def _reports(executions: list[Execution], *kinds: str) -> list[Report]:
-    """Return the replies of these kinds that the coordinator has got, in that order."""
+    """Return the replies of these kinds that have arrived, even after a timeout, in that order."""
     reports = []
     for execution in executions:
         reply = execution.reply
@@ -165,8 +168,8 @@ def _arrival(past: Past, message: Envelope) -> Step | None:
 
 
 def _cite_arrival(past: Past, message: Envelope, text: str) -> Evidence:
-    """Cite the step in which a message has arrived, or else the message."""
-    return cite(_arrival(past, message) or message, text)
+    """Cite the step in which a message has arrived, with a text about its receiver."""
+    return cite(_arrival(past, message) or message, f"{message.receiver} {text}")
 
 
 def _where_recorded(past: Past, reply: Envelope) -> str:
@@ -182,16 +185,12 @@ def _where_recorded(past: Past, reply: Envelope) -> str:
 
 def _cite_job(past: Past) -> Evidence:
     run = first_call(past, "Run")
-    text = f"asks for a job of {len(run.request['maps']) + len(run.request['reduces'])} tasks"
-    return cite(run, text, at_request=True)
+    task_count = len(run.request["maps"]) + len(run.request["reduces"])
+    return cite(run, f"{CLIENT} asks for a job of {task_count} tasks", at_request=True)
 
 
-def _cite_last_reply(past: Past) -> list[Evidence]:
-    replies = _of_kinds(past.received(COORDINATOR), REPLIES)
-    if not replies:
-        return []
-    text = f"hears about {replies[-1]['task']}, and then from no worker ever again"
-    return [_cite_arrival(past, replies[-1], text)]
+def _cite_restart(boot: Step, attribute: str = "") -> Evidence:
+    return cite(boot, f"{COORDINATOR} restarts", attribute=attribute)
 
 
 # --- A wrong result
@@ -201,49 +200,51 @@ def why_miscounted(past: Past, result: Envelope, word: str, expected: int) -> Vi
     """Explain why a result has the wrong count for a word."""
     count = result["counts"].get(word)
     claim = f'lacks "{word}"' if count is None else f'has {count} for "{word}"'
-    ending = cite(result, f"sends a Result that {claim}")
+    ending = cite(result, f"{COORDINATOR} sends a Result that {claim}")
     story = _miscount_story(past, word, count or 0, expected, ending)
     return story.violation(f"the Result {claim}, although the input has {expected}")
 
 
 def _miscount_story(past: Past, word: str, count: int, expected: int, ending: Evidence) -> Story:
-    chunks = first_call(past, "Load").request["chunks"]
-    executions = _executions(past)
-    reduced = _reports(executions, "Reduced")
-    reports = [report for report in reduced if word in report.reply["counts"]]
+    if expected == 0:
+        return Story("invented", "", [ending])
+    job = first_call(past, "Load").request
+    task = job["reduces"][zlib.crc32(word.encode()) % len(job["reduces"])]  # as in `Worker.share`
+    executions = _of_task(_executions(past), task)
+    reports = _reports(executions, "Reduced")
+    if not reports:
+        starts = [execution.cite_start() for execution in executions]
+        clause = f"{task} counts that word, and the coordinator has no counts from it yet"
+        return Story("early-result", clause, [ending, *(starts[-1:] or [_cite_job(past)])])
+
+    def count_in(report: Report) -> int:
+        return int(report.reply["counts"].get(word, 0))
 
     def cite_count(report: Report) -> Evidence:
-        reported = report.reply["counts"].get(word, 0)
-        return cite(report.reply, f'finishes {report.task}: {reported} for "{word}"')
+        text = f'{report.reply.sender} finishes {task}: {count_in(report)} for "{word}"'
+        return cite(report.reply, text)
 
-    if count > expected and len(reports) > 1:
-        clause = f"{reports[0].task} has been run {len(reports)} times"
+    right = [report for report in reports if count_in(report) == expected]
+    if len(right) > 1 and count == expected * len(right):
+        clause = f"that is the sum of {len(right)} replies for {task}"
         hint = "Are the counts of each execution added, instead of those of each task?"
-        return Story("counted-twice", clause, [ending, *map(cite_count, reports[:3])], hint)
+        return Story("counted-twice", clause, [ending, *map(cite_count, right[:3])], hint)
+    if right:
+        last = right[-1]
+        clause = f"the right count has reached the coordinator from {last.reply.sender}"
+        restarts = [_cite_restart(boot) for boot in past.boots(COORDINATOR, since=last.time)]
+        return Story("counts-not-used", clause, [ending, cite_count(last), *restarts[:1]])
 
-    for report in reports or reduced:
+    chunks_with_word = [name for name, text in job["chunks"].items() if word in text.split()]
+    for report in reversed(reports):
         sources = report.execution.request["sources"]
-        omitted = [task for task in chunks if task not in sources and word in chunks[task].split()]
-        if omitted:
-            clause = f"{report.task} has run without the output of {omitted[0]}"
+        omitted = [name for name in chunks_with_word if name not in sources]
+        if omitted and count_in(report) == count:
+            clause = f"{task} has run without the output of {omitted[0]}"
             start = report.execution.cite_start(f", with no source for {omitted[0]}")
             hint = "A reduce task counts only the output of the map tasks in its `sources`"
             return Story("early-reduce", clause, [start, cite_count(report), ending], hint)
-
-    if reports:
-        last = reports[-1]
-        clause = f"{last.task} has reported {last.reply['counts'][word]}"
-        restarts = [cite(boot, "restarts") for boot in past.boots(COORDINATOR, since=last.time)]
-        return Story("counts-not-used", clause, [ending, cite_count(last), *restarts[:1]])
-
-    finished = {report.task for report in reduced}
-    reduces = first_call(past, "Run").request["reduces"]
-    unfinished = [task for task in reduces if task not in finished]
-    if not unfinished:
-        return Story("invented", "no reduce task has reported that word", [ending, _cite_job(past)])
-    starts = [execution.cite_start() for execution in executions if execution.task in unfinished]
-    clause = f"the coordinator has no counts from {id_list(unfinished)} yet"
-    return Story("early-result", clause, [ending, *(starts[-2:] or [_cite_job(past)])])
+    return Story("miscounted", "", [ending, *map(cite_count, reports[-3:])])
 
 
 # --- An unfinished job
@@ -253,7 +254,7 @@ def why_unfinished(past: Past) -> Story:
     """Find the task that holds up the job, and tell what has become of it."""
     job = first_call(past, "Run").request
     executions = _executions(past)
-    if story := _forgotten_progress(past, executions):
+    if story := _forgotten_progress(past, executions) or _unused_reply(past, executions):
         return story
 
     reduced = _reports(executions, "Reduced")
@@ -286,21 +287,45 @@ def _forgotten_progress(past: Past, executions: list[Execution]) -> Story | None
                 evidence = [
                     repeats[0].cite_start(", although it was done"),
                     _cite_arrival(past, done.reply, f"learns that {task} is done"),
-                    cite(restart, "restarts", attribute=_where_recorded(past, done.reply)),
+                    _cite_restart(restart, _where_recorded(past, done.reply)),
                     done.execution.cite_start(),
                 ]
-                clause = f"the restarted coordinator runs {task} again, {len(own)} times in all"
+                clause = f"the restarted coordinator runs {task} again"
                 hint = "What does the coordinator know about this task after the restart?"
                 return Story("forgets-progress", clause, evidence, hint)
     return None
+
+
+def _unused_reply(past: Past, executions: list[Execution]) -> Story | None:
+    """Tell of a task that is still being given out, although a reply has said that it is done."""
+    if not executions or executions[-1].request.time < past.now - GIVEN_UP:
+        return None
+    repeat = executions[-1]
+    task = repeat.task
+    successes = _reports(_of_task(executions, task), "Mapped", "Reduced")
+    earlier = [report for report in successes if report.time <= repeat.request.time]
+    if not earlier:
+        return None
+    done = earlier[-1]
+    if any(report.time > done.time for report in _reports(executions, "Missing")):
+        return None  # Lost output is a good reason to repeat a task.
+
+    wait = f"{done.time - done.execution.request.time:.1f} s"
+    evidence = [
+        repeat.cite_start(" all the same"),
+        done.execution.cite_start(),
+        _cite_arrival(past, done.reply, f"gets {done.reply.sender}'s reply after {wait}"),
+    ]
+    clause = f"{task} is given out again, although {done.reply.sender} has finished it"
+    hint = f"The reply comes after {wait}. Is the coordinator still waiting for it by then?"
+    return Story("reply-not-used", clause, evidence, hint)
 
 
 def _task_story(past: Past, task: str, executions: list[Execution]) -> Story | None:
     """Tell why a task is not done, or return None if it is."""
     own = _of_task(executions, task)
     if not own:
-        evidence = [*_cite_last_reply(past), _cite_job(past)]
-        return Story("never-started", f"{task} is never given to a worker", evidence)
+        return Story("never-started", f"{task} is never given to a worker", [_cite_job(past)])
 
     successes = _reports(own, "Mapped", "Reduced")
     if not successes:
@@ -335,7 +360,7 @@ def _lost_output_story(
 
     evidence = [
         _cite_arrival(past, complaint.reply, f"learns that the output of {task} is missing"),
-        cite(mapped.reply, f"finishes {task}, and keeps its output", key=task),
+        cite(mapped.reply, f"{mapper} finishes {task}, and keeps its output", key=task),
         loss,
     ]
     for execution in later:
@@ -350,37 +375,46 @@ def _lost_output_story(
 def _failure_story(past: Past, executions: list[Execution]) -> Story:
     """Tell of a task whose executions have all failed, or are still running."""
     last = executions[-1]
-    failures = [(tried, fate) for tried in executions if (fate := _fate(past, tried))]
+    fates = [(execution, _fate(past, execution)) for execution in executions]
+    failures = [(execution, fate) for execution, fate in fates if fate is not None]
     if not failures:
         clause = f"{last.worker} is still running {last.task}"
         return Story("still-running", clause, [last.cite_start(), _cite_job(past)])
 
-    failed, fate = failures[-1]
-    if failed is last and last.request.time < past.now - GIVEN_UP:
-        clause = f"{last.task} fails because {fate.clause}, and is never tried again"
-        evidence = [failed.cite_start(), *fate.evidence, *_cite_last_reply(past)]
-        if last.request.delivered is not None:
-            evidence.append(_cite_arrival(past, last.request, f"begins {last.task}"))
-        hint = (
-            f"Is the coordinator still waiting for {last.worker}, or has it no worker left to ask?"
-        )
-        return Story("never-repeated", clause, evidence, hint)
+    last_failed, last_fate = failures[-1]
+    if last_failed is last and last.request.time < past.now - GIVEN_UP:
+        return _never_repeated_story(past, last, last_fate)
 
     # The copies of a task can fail in several ways. The most frequent is what blocks the job.
     diagnosis = mode(fate.diagnosis for _, fate in failures)
-    failures = [(failed, fate) for failed, fate in failures if fate.diagnosis == diagnosis]
-    evidence = []
-    for failed, fate in failures[-2:]:
-        evidence += [failed.cite_start(" again" if evidence else ""), *fate.evidence]
-    clause = f"{last.task} fails {len(failures)} times because {fate.clause}"
-    if len(failures) == 1:
-        clause = f"{last.task} fails because {fate.clause}"
-    return Story(diagnosis, clause, evidence, fate.hint)
+    typical = [(execution, fate) for execution, fate in failures if fate.diagnosis == diagnosis]
+    evidence: list[Evidence] = []
+    for execution, fate in typical[-2:]:
+        evidence += [execution.cite_start(" again" if evidence else ""), *fate.evidence]
+    _, cause = typical[-1]
+    verb = "fails" if len(typical) == 1 else "keeps failing"
+    return Story(diagnosis, f"{last.task} {verb} because {cause.clause}", evidence, cause.hint)
+
+
+def _never_repeated_story(past: Past, failed: Execution, fate: Story) -> Story:
+    clause = f"{failed.task} fails because {fate.clause}, and is never tried again"
+    evidence = [failed.cite_start(), *fate.evidence]
+    if failed.request.delivered is not None:
+        evidence.append(_cite_arrival(past, failed.request, f"begins {failed.task}"))
+    hint = ""
+    is_unanswered = failed.reply is None or failed.reply.delivered is None
+    if is_unanswered and not past.boots(COORDINATOR, since=failed.request.time):
+        hint = (
+            f"No reply comes. Is the coordinator still waiting for {failed.worker}, or has it no "
+            "worker left to ask?"
+        )
+    return Story("never-repeated", clause, evidence, hint)
 
 
 def _fate(past: Past, execution: Execution) -> Story | None:
     """Tell how an execution has failed, or return None if it may still succeed."""
     task = execution.task
+    worker = execution.worker
     request = execution.request
     reply = execution.reply
     if request.dropped == "down":
@@ -391,23 +425,27 @@ def _fate(past: Past, execution: Execution) -> Story | None:
     if execution.crash:
         return Story("worker-crashes", "its worker crashes", [execution.crash])
     if execution.restart:
-        fact = cite(execution.restart, f"restarts while {task} is running")
+        fact = cite(execution.restart, f"{COORDINATOR} restarts while {task} is running")
         return Story("interrupted", "the coordinator restarts meanwhile", [fact])
     step = execution.replaced_in
     if step is not None and step.message is not None:
         next_task = step.message["task"]
-        text = f"abandons {task} for {next_task}"
-        fact = cite(step, f"abandons {task}, and begins it anew" if next_task == task else text)
-        hint = "A worker abandons its task if it gets another. A map task can take 3 s"
+        sequel = ", and begins it anew" if next_task == task else f" for {next_task}"
+        fact = cite(step, f"{worker} abandons {task}{sequel}")
+        duration = (
+            "A map task can take 3 s" if request.kind == "Map" else "A reduce task takes 0.5 s"
+        )
+        hint = f"A worker abandons its task if it gets another. {duration}"
         return Story("abandoned", "its worker gets a new task before it is done", [fact], hint)
     if reply is None:
         return None
     if reply.kind == "Missing":
         lost_task = reply["maps"][0]
-        failure = f"cannot fetch the output of {lost_task} from {request['sources'][lost_task]}"
-        return Story("wrong-source", "some map output is not at its source", [cite(reply, failure)])
+        source = request["sources"][lost_task]
+        fact = cite(reply, f"{worker} cannot fetch the output of {lost_task} from {source}")
+        return Story("wrong-source", "some map output is not at its source", [fact])
     if reply.dropped:
-        fact = cite(reply, f"finishes {task}, but its reply is lost")
+        fact = cite(reply, f"{worker} finishes {task}, but its reply is lost")
         return Story("message-lost", "the reply is lost", [fact])
     return None
 
@@ -419,13 +457,33 @@ def why_slow(past: Past, result: Envelope) -> Story:
     """Find a task that has waited while a worker had nothing to do."""
     executions = _executions(past)
     story = _straggler_story(past, executions) or _idle_story(past, executions)
-    if story is None:
-        tasks = [execution.task for execution in executions]
-        starts = [execution.cite_start() for execution in _of_task(executions, mode(tasks or [""]))]
-        clause = f"its {len(set(tasks))} tasks are run {len(tasks)} times"
-        story = Story("slow", clause, starts[:4] or [_cite_job(past)])
-    ending = cite(result, "sends the Result")
+    story = story or _timeline(past, executions)
+    ending = cite(result, f"{COORDINATOR} sends the Result")
     return Story(story.diagnosis, story.clause, [*story.evidence, ending])
+
+
+def _timeline(past: Past, executions: list[Execution]) -> Story:
+    """Show when each phase has ended, without naming a cause."""
+    evidence = [_cite_job(past)]
+    for kind in ("Mapped", "Reduced"):
+        if last := _end_of_phase(executions, kind):
+            evidence.append(_cite_end_of_phase(past, last))
+    task_count = len({execution.task for execution in executions})
+    clause = f"its {task_count} tasks are given out {len(executions)} times"
+    return Story("slow", clause if len(executions) > task_count else "", evidence)
+
+
+def _end_of_phase(executions: list[Execution], kind: str) -> Report | None:
+    """Return the last reply of this kind that is the first for its task."""
+    first_reports: dict[str, Report] = {}
+    for report in _reports(executions, kind):
+        first_reports.setdefault(report.task, report)
+    return max(first_reports.values(), key=lambda report: report.time, default=None)
+
+
+def _cite_end_of_phase(past: Past, last: Report) -> Evidence:
+    phase = last.execution.request.kind.lower()
+    return _cite_arrival(past, last.reply, f"learns that the last {phase} task is done")
 
 
 def _idle_workers(past: Past, executions: list[Execution], start: float, end: float) -> list[str]:
@@ -449,41 +507,51 @@ def _straggler_story(past: Past, executions: list[Execution]) -> Story | None:
             continue
         task = execution.task
         backups = [other for other in _of_task(executions, task) if other.worker != straggler]
-        ending = backups[0].request if backups else execution.reply
+        ending = execution.reply or execution.replaced_in
+        is_backed_up = bool(backups) and (ending is None or backups[0].request.time < ending.time)
+        if is_backed_up:
+            ending = backups[0].request
         if ending is None or ending.time - execution.request.time < LONG_WAIT:
             continue
-        idle = _idle_workers(past, executions, ending.time - LONG_WAIT, ending.time)
+        idle = _idle_workers(past, executions, ending.time - TASK_WAIT, ending.time)
         if not idle:
             continue
 
         wait = f"{ending.time - execution.request.time:.1f} s"
-        if backups:
+        if is_backed_up:
             evidence = [backups[0].cite_start(f" only now, {wait} later")]
         else:
-            evidence = [cite(ending, f"finishes {task} at last")]
+            verb = "finishes" if execution.reply else "abandons"
+            evidence = [cite(ending, f"{straggler} {verb} {task}, {wait} later")]
         slowdown_text = f"becomes {slowdown.request['times']:g} times slower"
         evidence += [execution.cite_start(), _cite_arrival(past, slowdown.question, slowdown_text)]
         replies = _of_kinds(past.sent(idle[0]), REPLIES)
         if earlier := [reply for reply in replies if reply.time < ending.time]:
-            evidence.append(cite(earlier[-1], f"finishes {earlier[-1]['task']}, and is then idle"))
-        clause = f"{task} is left to the straggler {straggler} for {wait}, while {idle[0]} is idle"
+            text = f"{idle[0]} finishes {earlier[-1]['task']}, and is then idle"
+            evidence.append(cite(earlier[-1], text))
+        clause = f"{task} is left to the straggler {straggler} for {wait}, and {idle[0]} is idle"
         return Story("no-backup", clause, evidence)
     return None
 
 
 def _idle_story(past: Past, executions: list[Execution]) -> Story | None:
-    """Tell of a task that begins well after the first of its phase, although a worker was free."""
+    """Tell of a task that begins well after it could have, although a worker was free."""
+    last_map = _end_of_phase(executions, "Mapped")
     for execution in executions:
+        if execution is not _of_task(executions, execution.task)[0]:
+            continue
         time = execution.request.time
-        first = next(other for other in executions if other.request.kind == execution.request.kind)
-        is_repeat = execution is not _of_task(executions, execution.task)[0]
-        if is_repeat or time < first.request.time + TASK_WAIT:
+        last_awaited = last_map if execution.request.kind == "Reduce" else None
+        ready = last_awaited.time if last_awaited else first_call(past, "Run").time
+        if time < ready + TASK_WAIT:
             continue
         if idle := _idle_workers(past, executions, time - TASK_WAIT, time):
-            evidence = [
-                execution.cite_start(f" only now, although {idle[0]} has been idle"),
-                first.cite_start(),
-            ]
+            evidence = [execution.cite_start(f" only now, although {idle[0]} has been idle")]
+            evidence.append(
+                _cite_end_of_phase(past, last_awaited) if last_awaited else _cite_job(past)
+            )
+            if last_awaited is None and execution is not executions[0]:
+                evidence.append(executions[0].cite_start())
             verb = "is" if len(idle) == 1 else "are"
             clause = f"{execution.task} waits while {id_list(idle)} {verb} idle"
             return Story("idle-workers", clause, evidence)

@@ -1,4 +1,4 @@
-"""Rules of the MapReduce lab. They read only what the client is told, and when."""
+"""Rules of the MapReduce lab. They read only the given messages, and their times."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ from labkit.authoring import Amount, Call, Envelope, Past, Rule, Violation, cite
 from .diagnose import CLIENT, COORDINATOR, first_call, why_miscounted, why_slow, why_unfinished
 
 correct_counts = Rule(
-    "Correct counts", "A `Result` has every word of the input with its count, and no other word."
+    "Correct counts",
+    "A `Result` has every word of the input with its count, and no other word. The counts come "
+    "from `Reduced` replies that the coordinator has received.",
 )
 
 
@@ -18,7 +20,7 @@ correct_counts = Rule(
 def _check_counts(past: Past, result: Envelope) -> Violation | None:
     if not any(call.kind == "Run" for call in past.calls):
         text = "sends a Result before any job has been submitted"
-        evidence = [cite(result, text)]
+        evidence = [cite(result, f"{COORDINATOR} {text}")]
         return Violation(f"the coordinator {text}", [COORDINATOR], evidence=evidence)
     chunks = first_call(past, "Load").request["chunks"]
     expected = Counter(" ".join(chunks.values()).split())
@@ -26,6 +28,24 @@ def _check_counts(past: Past, result: Envelope) -> Violation | None:
     for word in [*expected, *counts]:
         if counts.get(word) != expected.get(word):
             return why_miscounted(past, result, word, expected[word])
+    return _check_reported(past, result)
+
+
+def _check_reported(past: Past, result: Envelope) -> Violation | None:
+    """Refuse counts that are right, but are recited from an earlier run with the same seed."""
+    # A design may reduce a few chunks at a time, so the replies are added up.
+    reported: Counter[str] = Counter()
+    for reply in past.received(COORDINATOR, "Reduced"):
+        reported.update(reply["counts"])
+    for word, count in result["counts"].items():
+        if count > reported[word]:
+            claim = f'has {count} for "{word}"'
+            return Violation(
+                f"the Result {claim}, although the workers have reported only {reported[word]}",
+                [COORDINATOR],
+                diagnosis="not-reported",
+                evidence=[cite(result, f"{COORDINATOR} sends a Result that {claim}")],
+            )
     return None
 
 

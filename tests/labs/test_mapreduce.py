@@ -1,10 +1,14 @@
 """The lab mapreduce: only the workers can count, and a failure names the task that it is about."""
 
+import zlib
+
 import pytest
 
 from labkit import Cluster, Node
+from labkit.check import Past
 from tests.harness.suites import lab_suite
 from tests.labs.test_stages import program_after
+from exercises.mapreduce.checks import REDUCES, WORDS
 
 MAPREDUCE = lab_suite("mapreduce")
 NAMES = MAPREDUCE.namespace(MAPREDUCE.solution)
@@ -39,6 +43,47 @@ def test_a_result_before_the_job_is_the_programs_fault_and_earns_nothing():
     assert result.parts[0].cause[0] == "Correct counts"
 
 
+def test_the_right_counts_are_refused_if_no_worker_has_reported_them():
+    past = Past.of(MAPREDUCE.run(MAPREDUCE.solution, "parallel", 0).trace)
+    counts = dict(past.sent("coord", "Result")[0]["counts"])
+    program = (
+        "class Coordinator(Node):\n"
+        "    @on(Run)\n"
+        "    def run(self, msg, sender):\n"
+        f"        return Result({counts})"
+    )
+    assert MAPREDUCE.run(program, "parallel", 0).violation.diagnosis == "not-reported"
+
+
+def test_each_reduce_task_of_the_usual_job_has_words():
+    assert {zlib.crc32(word.encode()) % REDUCES for word in WORDS} == set(range(REDUCES))
+
+
+@pytest.mark.parametrize(
+    ("stage", "old", "new", "part", "seed", "diagnosis", "fact"),
+    [
+        (2, "timeout=3.5", "timeout=2", "crash", 4, "reply-not-used", "reply after 3.0 s"),
+        (
+            1,
+            "        self.record(worker, task, reply)\n",
+            "        self.record(worker, task, reply)\n"
+            "        if len(self.sources) == len(self._job.maps) and not self.results:\n"
+            "            await self.sleep(3)\n",
+            "parallel",
+            0,
+            "idle-workers",
+            "the last map task is done",
+        ),
+    ],
+    ids=["a reply after the timeout", "a pause between the phases"],
+)
+def test_a_slip_is_told_by_its_cause(stage, old, new, part, seed, diagnosis, fact):
+    program = program_after("mapreduce", stage).replace(old, new)
+    violation = MAPREDUCE.run(program, part, seed).violation
+    assert violation.diagnosis == diagnosis
+    assert any(fact in evidence.text for evidence in violation.evidence)
+
+
 def test_the_job_in_the_text_has_the_counts_of_its_table():
     cluster = loaded_cluster(NAMES["Coordinator"])
     job = NAMES["Run"](list(CHUNKS), ["reduce1", "reduce2"])
@@ -53,7 +98,7 @@ def test_the_job_in_the_text_has_the_counts_of_its_table():
         (1, "parallel", "idle-workers", "although w2 has been idle"),
         (2, "crash", "never-repeated", "crashes before it has finished map1"),
         (3, "output", "output-not-remade", "and loses the output of"),
-        (4, "straggler", "no-backup", "only now, 3.5 s later"),
+        (4, "straggler", "no-backup", "times slower"),
         (5, "restart", "forgets-progress", "although it was done"),
     ],
 )
@@ -61,3 +106,4 @@ def test_each_stage_begins_with_the_failure_that_its_text_describes(stage, part,
     violation = MAPREDUCE.run(program_after("mapreduce", stage - 1), part, 0).violation
     assert violation.diagnosis == diagnosis
     assert any(fact in evidence.text for evidence in violation.evidence)
+    assert all(evidence.text.startswith(evidence.node) for evidence in violation.evidence)
