@@ -123,29 +123,38 @@ def explore(
         program: The class of all nodes, or a mapping from each node's id to its class. If the
             model's clusters name classes, it may be a list of those, or a mapping from name to
             class. It may also be a function that passes its keyword arguments on to `Cluster`.
+            To change a class's settings, pass a subclass.
         workload: A function of a `Scenario`, or a `Script`. If it injects faults, as with
             `s.attack(seconds=3)`, it is the whole run. Otherwise the model's faults occur from its
-            start, and a repair and a calm period follow. An AssertionError in it is a violation.
-            An exhaustive search takes only a `Script`.
+            start, and a repair and a calm period follow. Clients from `s.spawn` are stopped if they
+            do not finish soon after the repair. An AssertionError in the workload is a violation,
+            and so is the timeout of a wait with `expecting=`.
+            An exhaustive search takes only a `Script`. Without a workload, the nodes just run.
         rules: `Rule`s, `invariant`s, and functions of a trace or of a parameter called `history`
             that return a `Violation` or None. An exception in a node is always a violation.
         model: The clusters, latencies and faults. The default is `DEFAULT_MODEL`: three nodes that
             crash, restart and pause, on a network that partitions, loses, duplicates and delays.
         strategy: "nemeses", "chains" or "pct" chooses the faults of each run at random, and "auto"
             mixes these. "exhaustive" tries every order of events.
-        runs: The number of runs, or the maximum number of states in an exhaustive search. The
-            default takes up to a minute or two of processor time. A search hides output and ignores
-            breakpoints, unless it is a single run that passes.
+        runs: The number of runs, or the maximum number of states in an exhaustive search. By
+            default a random search ends after 10,000 runs or 2.5 million events, which takes up to
+            a minute or two of processor time. A search hides output and ignores breakpoints, unless
+            it is a single run that passes.
         steps: A run that takes more steps than this counts as endless, which is a violation.
         seconds: The real time after which to stop early. The report then says so.
         seed: The seed of the first run. Later runs count up from it.
         workers: The number of processes. By default there is one for each CPU, as far as the memory
-            allows, or as many as the environment variable `LABKIT_WORKERS` says.
+            allows, or as many as the environment variable `LABKIT_WORKERS` says. Pass 1 if you have
+            changed a class or a constant of an installed package, since workers may not notice.
         scheduler: The address of a Dask scheduler to use in place of local processes.
         progress: Whether to show a progress line.
-        **bounds: For "exhaustive" only: the maximum `depth`, and numbers of `timers`, `crashes`,
-            `restarts`, `duplicates` and `losses` on a path; `goals` to pass through; and a
-            predicate to stay `within`.
+        **bounds: For "exhaustive" only. `depth` limits the steps of a run, and `timers`, `crashes`,
+            `restarts`, `duplicates` and `losses` limit those events, within what the model allows.
+            By default a run has at most one crash and one duplicate, and loses messages only on
+            FIFO links, because elsewhere an endless delay has the same effect. `goals` is a list of
+            predicates on the state, to reach one after the other; `(goal, {"crashes": 1})` gives
+            the search for one goal its own limits. `within` is a predicate too, and the search does
+            not continue from a state in which it is false.
 
     Returns:
         The verdict, with the shrunk counterexample if there is one.

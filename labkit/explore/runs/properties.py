@@ -167,7 +167,9 @@ def invariant(condition: Callable[[ClusterState], Any]) -> Invariant:
         condition: Gets the state, whose attribute `state` maps each running node to its public
             attributes. It returns True or None if the invariant holds, and otherwise False, a
             sentence that says what is wrong, or a `Violation`. A failed `assert` in it, or in a
-            helper that it calls, is a violation too. Reports quote its docstring.
+            helper that it calls, is a violation too. Reports quote its docstring. Reading a private
+            attribute, a property of the node, a timer, a task, a lock or a queue raises an error,
+            because a trace does not record those.
 
     Example:
         >>> from labkit import Node

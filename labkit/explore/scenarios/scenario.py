@@ -786,7 +786,8 @@ class Scenario:
 
         The scenario's activities keep running meanwhile. But with the strategies "chains" and
         "pct", an attack whose model has `MessageLoss` ends hard: for its last moments the other
-        faults are repaired, the activities are held, and single messages are dropped.
+        faults are repaired, the activities are held, and single messages are dropped. A later
+        request could repair that damage by accident, so check for convergence before you send one.
 
         Args:
             model: The system model. By default it is the scenario's.

@@ -34,8 +34,11 @@ from labkit.explore.runs.random_choices import (
 GC_INTERVAL = 500
 
 # The search leaves out these rare cases. Its verdict names those that apply to the program.
+# A node crashes in the middle of `start` only after a restart.
 NO_CRASH_IN_FIRST_BOOT = "no crash during a first boot"
+# With `disk.autosync = False`, some unsynced writes survive only in a crash between two steps.
 NO_PARTIAL_SYNC = "a crash within a step loses all unsynced writes"
+# A rule sees one typical value for a number from `random()` or `uniform()`.
 ONE_RANDOM_VALUE = "with one choice of the random numbers in public attributes"
 
 Value = TypeVar("Value")

@@ -1,4 +1,7 @@
-"""Draws a hash ring, from the attributes that docs/views.md lists for the view "ring"."""
+"""Draws a hash ring, from the attributes that docs/views.md lists for the view "ring".
+
+Without `ring_size`, the size is 1 if all positions are fractions, and else the next power of two.
+"""
 
 from __future__ import annotations
 
