@@ -29,9 +29,12 @@ def shown():
 def test_every_code_block_in_the_docs_gives_the_documented_result(shown):
     _, values = shown
     results = [value for value in values if value is not None]
-    report, perfect, harsh, exhaustive, invariant, staged = results
+    report, perfect, attacked, harsh, exhaustive, invariant, staged, lengths, pct = results
     assert perfect
+    assert attacked.outcome == "violated"
+    assert attacked.counterexample.faults.only("restart")
     assert harsh
+    assert harsh.headline() in PAGE
     assert not report
     assert report.counterexample.length <= 7
     assert not exhaustive
@@ -39,6 +42,9 @@ def test_every_code_block_in_the_docs_gives_the_documented_result(shown):
     assert invariant.runs > 500
     assert not staged
     assert staged.runs < exhaustive.runs
+    original_length, length = lengths
+    assert length < original_length
+    assert pct.strategy == "pct"
 
 
 @pytest.mark.usefixtures("slow")
