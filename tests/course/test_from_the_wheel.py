@@ -39,6 +39,7 @@ def test_the_wheel_has_py_typed_and_its_library_mentions_no_lab(wheel: zipfile.Z
         "cache",
         "choose",
         "gossip",
+        "mapreduce",
         "overload",
         "paxos",
         "rpc",
