@@ -1,10 +1,10 @@
 """Jepsen's files can be checked unchanged, and malformed ones are rejected with a line number."""
 
 import pytest
-from tests.check.test_history_command import run
 
 from labkit import LabkitError
 from labkit.check import History, timeline
+from tests.check.test_history_command import run
 
 MAPS = [
     "{:type :invoke, :f :write, :value 3, :process 0, :time 1000000100}",
