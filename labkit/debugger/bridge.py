@@ -11,7 +11,7 @@ import traitlets
 from labkit.debugger.live import take_over
 from labkit.debugger.on_demand import StepsOnDemand
 from labkit.errors import LabkitError
-from labkit.view.kernel import main_loop
+from labkit.kernel import main_loop
 from labkit.view.take_over import Offer
 from labkit.view.widget import Widget
 

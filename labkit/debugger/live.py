@@ -20,10 +20,10 @@ from labkit.debugger.status import MAX_LISTED_OPTIONS, due_text, status_of
 from labkit.display import Card
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
+from labkit.kernel import main_loop, shell
 from labkit.view import assets
 from labkit.view.director import Director
 from labkit.view.fallback import Fallback
-from labkit.view.kernel import main_loop, shell
 from labkit.view.live import OUTCOME_DELAY, LiveView
 from labkit.view.player_faults import PlayerFault
 from labkit.view.take_over import Offer

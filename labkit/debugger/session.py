@@ -15,9 +15,9 @@ from labkit.engine.data.kinds import FAULTS
 from labkit.engine.data.values import is_number
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
+from labkit.kernel import shell
 from labkit.message import Message
 from labkit.node import Node
-from labkit.view.kernel import shell
 
 # Beyond the end of the original run, `run()` goes on for this many virtual seconds.
 DEFAULT_RUN_SECONDS = 1.0

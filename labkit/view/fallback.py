@@ -11,7 +11,7 @@ import sys
 from typing import Any
 
 from labkit.display import Card
-from labkit.view.kernel import display_replaceable
+from labkit.kernel import display_replaceable
 from labkit.view.widget import Widget
 
 _ADVICE = "This is a saved copy. Run the cell to bring it to life."

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any
 
 from labkit.display import markup
+from labkit.kernel import is_colab, shell
 from labkit.view import assets
-from labkit.view.kernel import is_colab, shell
 
 # With two copies, the replays still play when any one cell has been deleted.
 COPIES = 2

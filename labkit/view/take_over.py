@@ -13,8 +13,8 @@ from typing import Any
 
 from labkit.catalog import plugins
 from labkit.engine.trace.trace import Trace
+from labkit.kernel import main_loop
 from labkit.view.director import Focus
-from labkit.view.kernel import main_loop
 
 # The key is a hash of the replay, so that executing a notebook twice gives the same output.
 _KEY_DIGITS = 12

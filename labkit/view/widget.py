@@ -15,8 +15,8 @@ from typing import Any
 import anywidget
 import traitlets
 
+from labkit.kernel import shell
 from labkit.view import assets
-from labkit.view.kernel import shell
 
 
 class Widget(anywidget.AnyWidget):

@@ -14,8 +14,8 @@ from labkit.authoring import Attempt
 from labkit.catalog import current_course
 from labkit.course.notebook.challenges import challenges_of
 from labkit.debugger.bridge import kernel_bridge
+from labkit.kernel import main_loop, shell
 from labkit.view import Replay, take_over
-from labkit.view.kernel import main_loop, shell
 from tests.notebooks.take_over_trial import why_not_taken_over
 
 

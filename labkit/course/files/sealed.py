@@ -17,7 +17,7 @@ import mistune
 from labkit.catalog import CourseError, Unit, cells, find_course
 from labkit.course.files.formulas import formula_html
 from labkit.course.files.unit_files import units_to_search
-from labkit.view.kernel import is_vs_code, shell
+from labkit.kernel import is_vs_code, shell
 
 
 @dataclass(frozen=True)

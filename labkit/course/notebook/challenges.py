@@ -19,10 +19,10 @@ from labkit.course.notebook.unit_work import finder
 from labkit.display import Card, markup
 from labkit.engine.data.tracebacks import describe_failure
 from labkit.errors import LabkitError
+from labkit.kernel import main_loop
 from labkit.view import Replay
 from labkit.view.director import story
 from labkit.view.fallback import NOTICE, Fallback
-from labkit.view.kernel import main_loop
 from labkit.view.pictures import Picture
 from labkit.view.question import STYLE
 

@@ -7,8 +7,8 @@ from typing import Any
 from labkit.check import History
 from labkit.course.files import sealed
 from labkit.display import Card
+from labkit.kernel import main_loop
 from labkit.view.history_editor import START, HistoryEditor, still
-from labkit.view.kernel import main_loop
 
 
 def draw_history(history: History | str = START) -> Any:

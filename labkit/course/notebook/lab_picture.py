@@ -13,9 +13,9 @@ from labkit.course.program import skipped_cells
 from labkit.display import Card
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
+from labkit.kernel import shell
 from labkit.view import Replay
 from labkit.view.assets import script_element
-from labkit.view.kernel import shell
 
 OWN_PICTURE_WIDTH = 940  # in pixels, as an output has on a laptop with the file browser open
 # A smaller picture would leave out so many changes that it lags behind its captions.

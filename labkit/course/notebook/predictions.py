@@ -22,10 +22,10 @@ from labkit.display import STYLE, Card, markup
 from labkit.engine.data.values import is_number
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
+from labkit.kernel import main_loop, shell
 from labkit.run_times import INPUT_HISTORY
 from labkit.view import Replay
 from labkit.view.figures.style import themed_svg
-from labkit.view.kernel import main_loop, shell
 from labkit.view.question import STYLE as QUESTION_STYLE
 from labkit.view.question import Question, QuestionPanel
 

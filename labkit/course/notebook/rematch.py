@@ -22,9 +22,9 @@ from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.descriptions import join_names
 from labkit.errors import BudgetExceeded, LabkitError
 from labkit.explore.counterexamples.counterexample_view import ended
+from labkit.kernel import main_loop
 from labkit.view import Replay
 from labkit.view.fallback import Fallback
-from labkit.view.kernel import main_loop
 
 # An attack that fails is judged to the end of its run. A run that never comes to rest is shown for
 # at most this many times as long as it once took to win: enough to see what happens instead.

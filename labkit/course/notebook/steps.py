@@ -59,11 +59,11 @@ from labkit.explore.counterexamples.counterexample_view import (
 from labkit.explore.counterexamples.help_link import guide_html
 from labkit.explore.counterexamples.muted_output import is_worth_repeating, output_note, run_aloud
 from labkit.explore.runs.experiment import Plan
+from labkit.kernel import shell
 from labkit.message import Message
 from labkit.tracing import REFERENCE_LABEL
 from labkit.view import Replay
 from labkit.view.director import Focus
-from labkit.view.kernel import shell
 
 # The notebook's global variable that maps the name of each step to the objects of the reference
 # code that have replaced the learner's, by their names.

@@ -22,7 +22,7 @@ from labkit.course.program.kernel import is_notebook
 from labkit.course.program.unrun_edits import find_unrun_edit
 from labkit.display import Card
 from labkit.engine.stdlib import debuggers
-from labkit.view.kernel import main_loop, shell
+from labkit.kernel import main_loop, shell
 
 # The search that is suggested next is this many times as long.
 _NEXT_EFFORT_FACTOR = 4

@@ -22,7 +22,7 @@ from labkit.course.program.definitions import Cell, FunctionOrClass, Import, Sta
 from labkit.course.program.kernel import defining_cell, executed_cells
 from labkit.course.program.unrun_edits import code_cells, code_sources, reported_notebook_path
 from labkit.errors import NodeError
-from labkit.view.kernel import is_colab, is_vs_code
+from labkit.kernel import is_colab, is_vs_code
 
 # The code of a prediction is compiled under a file name that begins like this.
 SEALED_LABEL = "the prediction of "

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import sys
-
 from labkit.catalog import plugins
 from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.kernel import shell
 
 _last_counterexample: Counterexample | None = None
 _last_name = ""
@@ -32,10 +31,6 @@ def remember(counterexample: Counterexample | None, name: str = "", part: str = 
 
 def _define_debug_in_notebook() -> None:
     """Without this name, IPython takes `debug()` for `%debug`, whose prompt blocks the kernel."""
-    if "IPython" not in sys.modules:
-        return
-    from labkit.view.kernel import shell  # slow to import, so scripts and workers do without it
-
     if shell() is not None and "debug" not in shell().user_ns:
         shell().user_ns["debug"] = plugins.debug_function()
 

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any, Self
 
 from labkit.display import Card, markup
+from labkit.kernel import display_replaceable, shell
 
 # Updates are dropped for this many seconds after one was shown, since each has to be drawn.
 MIN_UPDATE_INTERVAL = 0.4
@@ -31,10 +32,7 @@ class Progress:
     def __enter__(self) -> Self:
         if not self._enabled:
             return self
-        if _in_notebook():
-            # The views are slow to import, so scripts and workers do without them.
-            from labkit.view.kernel import display_replaceable
-
+        if shell() is not None:
             self._cell_output = display_replaceable(_status_card(""))
         elif sys.stderr.isatty():
             from rich.console import Console
@@ -73,8 +71,3 @@ class Progress:
 def _status_card(text: str) -> Card:
     html = str(markup(_STATUS_TEMPLATE, style=_STATUS_STYLE, text=text)) if text else ""
     return Card(html, text)
-
-
-def _in_notebook() -> bool:
-    ipython = sys.modules.get("IPython")
-    return ipython is not None and hasattr(ipython.get_ipython(), "kernel")

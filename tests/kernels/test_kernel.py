@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from labkit.view import kernel
+from labkit import kernel
 
 IN_VS_CODE = {"__vsc_ipynb_file__": "lab.ipynb"}
 
