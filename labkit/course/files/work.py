@@ -45,11 +45,19 @@ def url_of(file: Path, folder: Path) -> str:
         return file.as_uri()
 
 
-def write_atomically(file: Path, content: bytes) -> None:
-    """Replace a file in one step, or raise `OSError` and leave it as it is."""
+def write_atomically(file: Path, content: bytes, *, is_private: bool = False) -> None:
+    """Replace a file in one step, or raise `OSError` and leave it as it is.
+
+    Args:
+        file: The file. Its folder is created if it is missing.
+        content: The new content.
+        is_private: Whether only the file's owner may read it.
+    """
     file.parent.mkdir(parents=True, exist_ok=True)
     draft = file.with_name(f".{uuid.uuid4().hex}")  # unique, as kernels may write at the same time
     try:
+        if is_private:
+            draft.touch(mode=0o600)
         draft.write_bytes(content)
         os.replace(draft, file)
     finally:

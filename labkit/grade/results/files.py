@@ -1,46 +1,31 @@
 """Writes the grader's files, under names that every file system accepts."""
 
 import hashlib
-import os
 import re
 import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
-from typing import BinaryIO
 
+from labkit.course.files.work import write_atomically
 from labkit.errors import LabkitError
 
 MAX_NAME_LENGTH = 50  # Windows limits a whole path to 260 characters.
 WINDOWS_DEVICE = re.compile(r"(con|prn|aux|nul|com\d|lpt\d) *(\..*)?", re.IGNORECASE)
 
 
-@contextmanager
-def replacing(path: Path) -> Iterator[BinaryIO]:
-    """Open a file that replaces `path` once it is complete.
+def write_file(path: Path, content: bytes | str) -> None:
+    """Replace a file in one step. A text is written as UTF-8.
 
-    Only its owner can read it, because it may hold marks or secret seeds.
+    Only its owner can read the file, because it may hold marks or secret seeds.
 
     Raises:
         LabkitError: The file cannot be written.
     """
+    if isinstance(content, str):
+        content = content.encode(errors="replace")
     try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        handle, draft = tempfile.mkstemp(dir=path.parent, prefix=".writing-")
-        try:
-            with open(handle, "wb") as file:
-                yield file
-            os.replace(draft, path)
-        finally:
-            Path(draft).unlink(missing_ok=True)
+        write_atomically(path, content, is_private=True)
     except OSError as error:
         raise _cannot_change(path, error) from None
-
-
-def write_file(path: Path, content: bytes | str) -> None:
-    """Replace a file, as `replacing` does. A text is written as UTF-8."""
-    with replacing(path) as file:
-        file.write(content.encode(errors="replace") if isinstance(content, str) else content)
 
 
 def make_writable_folder(folder: Path) -> None:

@@ -1,5 +1,6 @@
 """Writes an assignment's tables and pages, and the one table of all assignments."""
 
+import io
 import zipfile
 from collections.abc import Sequence
 from pathlib import Path
@@ -11,7 +12,7 @@ from labkit.catalog import Course
 from labkit.errors import LabkitError
 from labkit.grade.grades import student_label
 from labkit.grade.results import pages
-from labkit.grade.results.files import remove_file, replacing, write_file
+from labkit.grade.results.files import remove_file, write_file
 from labkit.grade.results.marks import FEEDBACK, Mark, compare_programs
 from labkit.grade.results.overview import overview_page
 from labkit.grade.submissions.sheets import write_sheet
@@ -142,9 +143,11 @@ def write_feedback_zip(folder: Path, marks: Sequence[Mark]) -> Path | None:
     }
     if not members:
         return None
-    with replacing(path) as file, zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:
         for member, page in members.items():
             archive.write(page, member)
+    write_file(path, packed.getvalue())
     return path
 
 

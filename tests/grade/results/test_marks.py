@@ -289,7 +289,7 @@ def test_a_file_that_cannot_be_replaced_is_named_and_no_old_upload_remains() -> 
     Path("grades/echo/grades.csv").mkdir()
     assert "grades.csv cannot be written" in grade(status=2)
     assert not Path("grades/echo/upload.csv").exists()
-    assert not list(Path("grades").rglob(".writing-*"))
+    assert not list(Path("grades").rglob("." + "?" * 32))
 
 
 def test_each_student_has_a_file_name_of_their_own_that_windows_accepts() -> None:
