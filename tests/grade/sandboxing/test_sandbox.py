@@ -40,6 +40,14 @@ def test_a_sandbox_can_be_requested_by_name() -> None:
 
 
 @pytest.mark.usefixtures("sandbox")
+def test_the_systems_bwrap_is_preferred_if_it_works(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sandbox.shutil, "which", lambda *_, **__: "/bin/false")
+    assert sandbox.candidates()[0].program == "/bin/false"
+    uncached_probe = sandbox.probe.__wrapped__
+    assert uncached_probe().program != "/bin/false"
+
+
+@pytest.mark.usefixtures("sandbox")
 def test_a_sandbox_that_does_not_start_is_unusable(monkeypatch: pytest.MonkeyPatch) -> None:
     broken = sandbox.Sandbox(sandbox.BUBBLEWRAP, "broken", "/bin/false")
     assert sandbox.unusable_reason(broken) == "exit status 1"
