@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import logging
 import sys
 import threading
 from asyncio import events
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
 
 # All code of a node runs below a method of `Process`.
 _PROCESS_MODULE = "labkit.engine.runtime.process"
+_HANDLE_LOG_RECORD = logging.Handler.handle.__code__
 
 # What these modules and packages do is not the node's doing, even in the middle of its step.
 _TOOLS = (
@@ -77,6 +79,14 @@ def simulated_process() -> Process | None:
     if process is not None and process.loop.is_simulated:
         return process
     return None
+
+
+def is_writing_log() -> bool:
+    """Return whether a handler of `logging` has led to this call, while it handles a record."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None and frame.f_code is not _HANDLE_LOG_RECORD:
+        frame = frame.f_back
+    return frame is not None
 
 
 def _is_called_from(module: str, unless_through: str = "") -> bool:

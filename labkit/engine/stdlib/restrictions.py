@@ -17,7 +17,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from labkit.engine.data.coroutines import SECOND_LOOP_ADVICE
 from labkit.engine.stdlib import retyping
-from labkit.engine.stdlib.callers import calling_process, simulated_process
+from labkit.engine.stdlib.callers import calling_process, is_writing_log, simulated_process
 from labkit.engine.stdlib.interception import (
     Function,
     Functions,
@@ -122,11 +122,16 @@ def _for_database_file(database: Any = None, *args: Any, **options: Any) -> bool
     return database != ":memory:" and _in_simulated_node()
 
 
+def _unless_for_log(*args: Any, **options: Any) -> bool:
+    """Let a log's handler open and rotate its file. It would swallow the error, and the record."""
+    return _in_simulated_node() and not is_writing_log()
+
+
 def _unless_time_zone(file: Any = None, *args: Any, **options: Any) -> bool:
     """Let `ZoneInfo` read its database. It is compiled, so `callers` sees no frame of it."""
     folders = getattr(sys.modules.get("zoneinfo"), "TZPATH", ())
     is_time_zone = isinstance(file, str) and file.startswith(folders)
-    return not is_time_zone and _in_simulated_node()
+    return not is_time_zone and _unless_for_log()
 
 
 def _outside_libraries(*args: Any, **options: Any) -> bool:
@@ -189,7 +194,7 @@ _BYPASSES = [
     _Bypass("signal", ("alarm",), "signal.alarm", _SIGNALS_ADVICE, _in_simulated_node),
     _Bypass("builtins", ("input",), "input", _INPUT_ADVICE, _in_simulated_node),
     _Bypass("io", ("open",), "using a file", _FILES_ADVICE, _unless_time_zone),
-    _Bypass("os", _FILE_FUNCTIONS, "using a file", _FILES_ADVICE, _in_simulated_node),
+    _Bypass("os", _FILE_FUNCTIONS, "using a file", _FILES_ADVICE, _unless_for_log),
     _Bypass("_sqlite3", ("connect",), "using a file", _FILES_ADVICE, _for_database_file),
     _Bypass("os", ("times",), "os.times", _CPU_TIME_ADVICE, _in_simulated_node),
     _Bypass("os", ("getpid",), "os.getpid", _IDENTITY_ADVICE, _outside_libraries),

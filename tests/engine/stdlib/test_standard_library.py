@@ -6,6 +6,7 @@ import dataclasses
 import functools
 import gc
 import logging
+import logging.handlers
 import os
 import pickle
 import queue
@@ -397,3 +398,27 @@ def test_a_node_can_load_a_time_zone():
         pytest.importorskip("tzdata")
     (hour,) = evaluate(lambda: datetime.now(zoneinfo.ZoneInfo.no_cache("Asia/Tokyo")).hour)
     assert hour == 9
+
+
+@pytest.mark.parametrize(
+    "make_handler",
+    [
+        lambda file: logging.FileHandler(file, delay=True),
+        lambda file: logging.handlers.RotatingFileHandler(file, maxBytes=4, backupCount=9),
+        logging.handlers.TimedRotatingFileHandler,
+        logging.handlers.WatchedFileHandler,
+    ],
+)
+def test_a_log_that_looks_at_its_file_keeps_the_records_of_nodes(make_handler, tmp_path) -> None:
+    handler = make_handler(tmp_path / "log")
+    log = logging.Logger("nodes")
+    log.addHandler(handler)
+
+    class Writer(Node):
+        def start(self):
+            log.info(self.id)
+
+    Cluster(Writer, size=3).run(1.0)
+    handler.close()
+    lines = [line for file in tmp_path.iterdir() for line in file.read_text().split()]
+    assert sorted(lines) == ["n1", "n2", "n3"]
