@@ -54,6 +54,11 @@ def test_the_given_parts_stay_where_the_learner_has_written_none(copy: Course) -
     assert "Store is still the starter" in mine.text and "has no lab dropped" in mine.text
 
 
+def test_without_a_part_of_the_learners_nothing_is_checked_again(copy: Course, capsys) -> None:
+    assert MySystem("replicated-store", **PARTS).check() is None
+    assert "Nothing was checked" in capsys.readouterr().out
+
+
 def test_a_solved_notebook_builds_on_the_solved_notebooks(copy: Course, monkeypatch) -> None:
     for name in ("replicated-store", "raft-log"):
         shutil.copy(STOCK.lab(name).notebook, copy.lab(name).notebook)
