@@ -131,9 +131,9 @@ class DistributedSystem:
         """Run the system for `seconds` of virtual time."""
         self.cluster.run(seconds)
 
-    def view(self, *views: str, **options: Any) -> Any:
+    def view(self, *views: str, **options: Any) -> None:
         """Show the system live in a notebook. `views` and `options` are as for `Cluster.view`."""
-        return self.cluster.view(*views, **options)
+        self.cluster.view(*views, **options)
 
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(

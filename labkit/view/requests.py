@@ -24,7 +24,7 @@ class RequestButtons:
     """The buttons of the card "you".
 
     Args:
-        requests: The option of `show_live`.
+        requests: The option of `Cluster.view`.
         cluster: The notebook's cluster.
 
     Raises:

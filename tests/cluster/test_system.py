@@ -68,10 +68,14 @@ def test_a_system_without_connections_equals_a_fully_linked_cluster():
 
 
 def test_a_system_takes_its_nodes_and_shows_its_cluster(monkeypatch):
-    monkeypatch.setattr("labkit.view.show_live", lambda cluster, *views: (cluster.ids, views))
+    shown = []
+    monkeypatch.setattr(
+        "labkit.view.show_live", lambda cluster, *views, **_: shown.append((cluster.ids, views))
+    )
     system = DistributedSystem({"a": Greeter})
     system.add_node("b", Greeter)
-    assert system.view("table") == (("a", "b"), ("table",))
+    system.view("table")
+    assert shown == [(("a", "b"), ("table",))]
     with pytest.raises(AttributeError, match="use its Cluster"):
         system.partition("a")
 
