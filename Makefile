@@ -73,7 +73,7 @@ second-tier: ## Run the second tier of tests alone
 lint: $(DEV) ## Check format and lint
 	@echo "Checking format and lint (ruff)."
 	@$(RUN) ruff check . && $(RUN) ruff format --check .
-	@$(RUN) tests.repo.readability
+	@$(RUN) tools.readability
 	@echo "Checking that imports point one way (import-linter)."
 	@$(VENV)/bin/lint-imports --no-cache
 	@echo "Checking the frontend's format and lint (deno)."
@@ -87,7 +87,7 @@ lint: $(DEV) ## Check format and lint
 
 frontend: $(DEV) ## Rebuild labkit/view/bundles/ after a change in labkit/view/frontend/ or kinds.py; needs npm
 	@command -v npm >/dev/null || { echo "Bundling the frontend needs npm. Install Node.js." >&2; exit 1; }
-	@$(RUN) tests.repo.frontend_kinds
+	@$(RUN) tools.frontend_kinds
 	@$(call bundle,$(BUNDLES))
 
 types: $(DEV) ## Check types
@@ -117,15 +117,15 @@ bench-view: $(DEV) ## Measure the picture in headless Chromium: frames a second,
 # A solved notebook reads the sealed.json or given.py of the first release. The second release copies the diagrams that the notebook has drawn.
 notebooks: readme ## Execute the notebooks in solutions/, and regenerate what learners get; ONLY=quorums executes one unit or lab
 	@$(VENV)/bin/labkit release $(if $(ONLY),,--redraw)
-	@$(RUN) tests.notebooks.executor $(ONLY)
-	@$(RUN) tests.repo.playground_opening
+	@$(RUN) tools.executor $(ONLY)
+	@$(RUN) tools.playground_opening
 	@$(VENV)/bin/labkit release
 
 check-notebooks: $(DEV) ## Execute them, and compare with the outputs written; it takes ONLY too
-	@$(RUN) tests.notebooks.executor --check $(ONLY)
+	@$(RUN) tools.executor --check $(ONLY)
 
 readme: $(DEV) ## Regenerate the README's table of units from course.toml
-	@$(RUN) tests.repo.unit_table
+	@$(RUN) tools.unit_table
 
 clean: ## Remove .venv and the caches
 	@rm -rf $(VENV) .mypy_cache .pytest_cache .ruff_cache .hypothesis

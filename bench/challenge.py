@@ -17,7 +17,7 @@ from labkit.course.notebook.challenges import challenges_of
 from tests.harness.browser import CHROMIUM_FLAGS
 from tests.harness.challenge_page import ChallengePage, show_without_jupyter
 from tests.harness.challenges import finder
-from tests.notebooks.executor import REPOSITORY
+from tools.executor import REPOSITORY
 
 # The width of a cell's output in JupyterLab on a laptop, with the file browser open.
 VIEWPORT = {"width": 950, "height": 650}

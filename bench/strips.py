@@ -20,7 +20,7 @@ from labkit.catalog import Lab, Unit, read_course
 from labkit.cli.doctor import find_chromium
 from tests.harness.browser import CHROMIUM_FLAGS
 from tests.harness.projector import Animation, Projector, read_animations
-from tests.notebooks.executor import REPOSITORY, execute
+from tools.executor import REPOSITORY, execute
 
 CACHE = REPOSITORY / "build" / "animations"
 COLUMNS = 2

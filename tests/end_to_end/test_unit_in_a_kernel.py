@@ -4,8 +4,8 @@ import pytest
 
 from labkit.view.shared_player import holds_player
 from tests.harness.suites import COURSE
-from tests.notebooks.executor import complaints, execute
 from tests.notebooks.test_walkthroughs import assert_small_enough
+from tools.executor import complaints, execute
 
 
 @pytest.mark.usefixtures("subprocesses")

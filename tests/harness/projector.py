@@ -50,7 +50,7 @@ class Animation:
 
 
 def read_animations(folder: Path) -> list[Animation]:
-    """Return the animations that `tests.notebooks.recorder` has written to a folder."""
+    """Return the animations that `tools.recorder` has written to a folder."""
     files = sorted(folder.glob("*.json"))
     return [Animation(**json.loads(file.read_text(encoding="utf-8"))) for file in files]
 

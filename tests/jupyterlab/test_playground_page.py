@@ -4,7 +4,7 @@ from playwright.sync_api import expect
 
 from labkit.site.lite import NOTEBOOK_STYLE
 from tests.harness.lab import Lab
-from tests.repo.playground_opening import PLAYGROUND
+from tools.playground_opening import PLAYGROUND
 
 START_TIMEOUT = 60_000  # milliseconds, for importing labkit on a busy machine
 

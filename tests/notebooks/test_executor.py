@@ -10,7 +10,7 @@ from nbformat import NotebookNode
 from labkit import Cluster, Node
 from labkit.view import Replay
 from labkit.view.director import Records
-from tests.notebooks.executor import (
+from tools.executor import (
     complaints,
     differences,
     execute,

@@ -8,7 +8,7 @@ import pytest
 from labkit.catalog import Unit, cells
 from labkit.course.publish.walkthrough import ANSWER, HINT
 from tests.harness.suites import COURSE
-from tests.notebooks.executor import REPOSITORY
+from tools.executor import REPOSITORY
 
 GLOSSARY = REPOSITORY / "docs" / "glossary.md"
 ROW = re.compile(

@@ -14,8 +14,8 @@ from labkit.catalog import read_course
 from labkit.catalog.cells import is_diagram
 from labkit.course.files.openings import OPENING_ID
 from labkit.course.publish.text import START
-from tests.notebooks.executor import PLAYER, REPOSITORY
 from tests.notebooks.test_glossary import GLOSSARY, entries
+from tools.executor import PLAYER, REPOSITORY
 
 FOLDERS = ["notebooks", "exercises", "solutions"]
 NOTEBOOKS = [

@@ -11,7 +11,7 @@ from labkit.catalog import cells
 from labkit.protocols.sessions import Get, Put
 from labkit.site import film
 from labkit.view.director import transcript
-from tests.repo.playground_opening import PLAYGROUND, opening_output
+from tools.playground_opening import PLAYGROUND, opening_output
 
 pytestmark = pytest.mark.usefixtures("slow")
 
@@ -43,7 +43,7 @@ def leaders(cluster: Any) -> list[str]:
 
 def test_the_stored_picture_shows_the_sites_film() -> None:
     (output,) = cells.read(PLAYGROUND).cells[1].outputs
-    advice = "Run `python -m tests.repo.playground_opening`."
+    advice = "Run `python -m tools.playground_opening`."
     assert output.data["text/plain"] == opening_output().data["text/plain"], advice
 
 

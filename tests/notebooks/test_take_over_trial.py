@@ -10,7 +10,7 @@ from labkit.view import Replay
 from labkit.view.director import Focus
 from labkit.view.take_over import Offer
 from tests.debugger.programs import Buy, SleepySeller
-from tests.notebooks.take_over_trial import why_not_taken_over
+from tools.take_over_trial import why_not_taken_over
 
 
 def sale(*, is_changed_from_outside=False):

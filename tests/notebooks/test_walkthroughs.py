@@ -21,7 +21,7 @@ from tests.harness.lab import Lab
 from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector, read_animations
 from tests.harness.suites import COURSE, LABS_WITH_STARTER, STAGED_LABS
-from tests.notebooks.executor import (
+from tools.executor import (
     REPOSITORY,
     SOLVED,
     complaints,
@@ -30,7 +30,7 @@ from tests.notebooks.executor import (
     read,
     tidy,
 )
-from tests.repo.playground_opening import PLAYGROUND
+from tools.playground_opening import PLAYGROUND
 
 # These units are about real sockets and real databases, and show no animation.
 WITHOUT_CLUSTER = ("sockets", "real-systems")

@@ -18,6 +18,12 @@ def test_environment_yml_matches_the_dependencies_in_pyproject() -> None:
     assert len(packages) == 6 and set(packages) <= set(PROJECT["dependencies"])
 
 
+def test_the_readme_of_the_tests_names_each_of_their_folders() -> None:
+    readme = (REPOSITORY / "tests/README.md").read_text("utf-8")
+    folders = {file.parent.name for file in (REPOSITORY / "tests").glob("*/*.py")}
+    assert not [folder for folder in folders if f"`{folder}`" not in readme]
+
+
 def test_test_file_names_are_unique() -> None:
     """pytest imports them as top-level modules, so two of the same name would be taken for one."""
     names = [path.name for path in (REPOSITORY / "tests").rglob("test_*.py")]

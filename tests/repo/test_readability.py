@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.repo.readability import REPOSITORY, checked_files, find_problems
+from tools.readability import REPOSITORY, checked_files, find_problems
 
 PACKED = [
     "low, high = 0, len(items)",

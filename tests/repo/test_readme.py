@@ -7,7 +7,7 @@ import pytest
 
 from labkit.cli import COMMANDS
 from tests.harness.suites import COURSE
-from tests.repo.unit_table import with_current_table
+from tools.unit_table import with_current_table
 
 REPOSITORY = Path(__file__).parents[2]
 README = (REPOSITORY / "README.md").read_text()
@@ -50,7 +50,7 @@ def test_the_readmes_table_of_units_is_current() -> None:
     sorted(
         set(
             re.findall(
-                r"`((?:labkit|notebooks|exercises|solutions|tests|bench|\.ci)/[\w./-]*)`",
+                r"`((?:labkit|notebooks|exercises|solutions|tests|tools|bench|\.ci)/[\w./-]*)`",
                 README + CONTRIBUTING,
             )
         )

@@ -13,7 +13,7 @@ from tests.harness.audit import every_nth
 from tests.harness.challenge_page import ViewWithoutKernel
 from tests.harness.challenges import find_challenge, finder
 from tests.harness.plans import HEIGHT, plan_problems
-from tests.notebooks.executor import REPOSITORY
+from tools.executor import REPOSITORY
 
 GOALS = {
     f"{unit.name}-{challenge.name}-{index + 1}": (unit, challenge.name, index)

@@ -8,7 +8,7 @@ from labkit.course.notebook.challenges import challenges_of, preview_of
 from tests.harness.audit import every_nth
 from tests.harness.challenge_page import ViewWithoutKernel
 from tests.harness.challenges import find_challenge, finder
-from tests.notebooks.executor import REPOSITORY
+from tools.executor import REPOSITORY
 
 OPENINGS = [
     (unit, challenge.name)

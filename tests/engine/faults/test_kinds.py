@@ -31,7 +31,7 @@ from labkit.tracing.plain import recording_of
 from labkit.view.director import say, story
 from labkit.view.scene import moment
 from labkit.view.window import last
-from tests.repo import frontend_kinds
+from tools import frontend_kinds
 
 PING_INTERVAL = 0.05
 FAULT_TIME = 0.501  # just after a round of pings was sent

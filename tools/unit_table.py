@@ -1,8 +1,10 @@
 """Generates the README's table of units and labs from `course.toml`. `make readme` runs this."""
 
-from labkit.catalog import Lab, Unit, cells
-from tests.harness.suites import COURSE, REPOSITORY
+from pathlib import Path
 
+from labkit.catalog import Lab, Unit, cells, read_course
+
+COURSE = read_course(Path(__file__).parents[1])
 BEGIN = '<!-- Generated from course.toml by "make readme". -->'
 END = "<!-- End of the generated table. -->"
 
@@ -26,5 +28,5 @@ def _link(label: str, entry: Unit | Lab) -> str:
 
 
 if __name__ == "__main__":
-    file = REPOSITORY / "README.md"
+    file = COURSE.root / "README.md"
     file.write_text(with_current_table(file.read_text("utf-8")), "utf-8")

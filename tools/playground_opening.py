@@ -4,7 +4,7 @@ import nbformat
 
 from labkit.course.files.openings import OPENING_ID
 from labkit.site import film
-from tests.repo.unit_table import COURSE
+from tools.unit_table import COURSE
 
 PLAYGROUND = COURSE.root / COURSE.playground
 

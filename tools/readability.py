@@ -1,4 +1,4 @@
-"""Finds unclear code that ruff has no rule for: `python -m tests.repo.readability [PATH ...]`.
+"""Finds unclear code that ruff has no rule for: `python -m tools.readability [PATH ...]`.
 
 It checks the library and the course.
 """
@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-REPOSITORY = Path(__file__).resolve().parents[2]
+REPOSITORY = Path(__file__).resolve().parents[1]
 
 # Learners' notebooks and `given.py` are generated from the notebooks in `solutions/`.
 CHECKED = (

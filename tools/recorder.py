@@ -1,6 +1,6 @@
 """An IPython extension that writes every animation of a notebook to a file.
 
-`tests.notebooks.executor.execute` loads it into the notebook's kernel, and runs `last_cell` after
+`tools.executor.execute` loads it into the notebook's kernel, and runs `last_cell` after
 the notebook's own cells.
 """
 
@@ -16,7 +16,7 @@ from labkit.course.notebook.challenges import challenges_of
 from labkit.debugger.bridge import kernel_bridge
 from labkit.kernel import main_loop, shell
 from labkit.view import Replay, take_over
-from tests.notebooks.take_over_trial import why_not_taken_over
+from tools.take_over_trial import why_not_taken_over
 
 
 @dataclass

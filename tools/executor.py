@@ -20,9 +20,9 @@ from nbformat import NotebookNode
 
 from labkit.catalog import read_course
 from labkit.view.shared_player import holds_player
-from tests.notebooks import previews, recorder
+from tools import previews, recorder
 
-REPOSITORY = Path(__file__).resolve().parents[2]
+REPOSITORY = Path(__file__).resolve().parents[1]
 SOLUTIONS = REPOSITORY / "solutions"
 SOLVED = [entry.solved for entry in read_course(REPOSITORY).entries]
 CELL_TIMEOUT = 180  # seconds
