@@ -1,5 +1,6 @@
 """What the files of the repository may say, and what importing labkit costs."""
 
+import json
 import re
 import subprocess
 import sys
@@ -38,6 +39,15 @@ def test_no_file_names_a_folder_of_one_computer() -> None:
         for match in MACHINE_PATH.finditer(path.read_text(encoding="utf-8", errors="replace"))
     ]
     assert not found
+
+
+@pytest.mark.usefixtures("subprocesses")
+@pytest.mark.skipif(not TRACKED, reason="not a git checkout")
+def test_git_knows_which_files_a_release_generates() -> None:
+    generated = json.loads((REPOSITORY / ".labkit-release.json").read_text("utf-8"))
+    command = ["git", "check-attr", "linguist-generated", *generated]
+    lines = subprocess.check_output(command, cwd=REPOSITORY, text=True).splitlines()
+    assert not [line for line in lines if not line.endswith(": set")]
 
 
 @pytest.mark.usefixtures("subprocesses")
