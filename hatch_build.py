@@ -8,6 +8,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 CONTENTS = (
     "course.toml",
     "LICENSE",
+    "NOTICE",
     "*.md",
     "docs/**/*",
     "notebooks/**/*",

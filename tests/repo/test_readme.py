@@ -56,7 +56,7 @@ def test_the_readmes_table_of_units_is_current() -> None:
         )
         | set(re.findall(r"\]\(([\w/-]+\.md)\)", README + CONTRIBUTING))
         | set(re.findall(r"(?:src|srcset)=\"([^\"]+)\"", README))
-        | {"LICENSE", "environment.yml", "notebooks/00-start.ipynb"}
+        | {"LICENSE", "NOTICE", "environment.yml", "notebooks/00-start.ipynb"}
     ),
 )
 def test_every_file_that_the_readme_names_exists(path: str) -> None:

@@ -61,7 +61,7 @@ def class_wheel() -> tuple[str, bytes]:
     ]
     info_files = {
         name: distribution.read_text(name) or ""
-        for name in ("entry_points.txt", "licenses/LICENSE")
+        for name in ("entry_points.txt", "licenses/LICENSE", "licenses/NOTICE")
     }
     version = labkit.__version__ + _LOCAL_VERSION
     return new_wheel(_DISTRIBUTION, version, class_files(), headers=headers, info_files=info_files)
