@@ -321,7 +321,7 @@ CHALLENGES = (
         cluster=lambda find: _island(find("Acceptor"), find("Proposer")),
         goals=(
             Goal(
-                "Leave the island without a law for good, by crashing just one clerk.",
+                "Crash just one clerk, so that the island can never get a law.",
                 reached=no_law_is_possible,
                 highlights=_highlight_proposers,
                 hint="Let two clerks disagree. Who has the deciding vote then?",
