@@ -107,7 +107,7 @@ def holds(item: Any, text: str) -> bool:
         return f"{item:.4g}" == text
     parts = text.strip("“”").replace(" = ", " ").replace(" += ", " Append ").split()
     shown = f"{item} {brief(item, 10_000)}"  # messages are shown as calls of their class
-    return all(part.rstrip("…") in shown for part in parts)
+    return all(piece in shown for part in parts for piece in part.split("…"))
 
 
 def _committed(facts: Facts, said: str) -> bool:
