@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from statistics import mode
 
+from labkit import Event
 from labkit.authoring import Amount, Call, Envelope, Evidence, Past, Step, Violation, cite, id_list
 
 COORDINATOR = "coord"
@@ -20,7 +21,7 @@ REQUESTS = ("Map", "Reduce")
 REPLIES = ("Mapped", "Reduced", "Missing")
 # A restart explains a stall only if it is at most this many seconds ago.
 RECENT_RESTART = 3.0
-# A task that has not been tried for this many seconds is not just waiting for a timeout.
+# A task or a job that has not advanced for this many seconds is not just waiting for a timeout.
 GIVEN_UP = 15.0
 # In this many seconds, an idle worker could have done most of a waiting task.
 TASK_WAIT = 0.4
@@ -83,6 +84,10 @@ class Report:
     def task(self) -> str:
         return self.execution.task
 
+    @property
+    def wait(self) -> str:
+        return f"{self.time - self.execution.request.time:.1f} s"
+
 
 def _reports(executions: list[Execution], *kinds: str) -> list[Report]:
     """Return the replies of these kinds that have arrived, even after a timeout, in that order."""
@@ -94,6 +99,14 @@ def _reports(executions: list[Execution], *kinds: str) -> list[Report]:
         if reply.kind in kinds:
             reports.append(Report(execution, reply, reply.delivered))
     return sorted(reports, key=lambda report: report.time)
+
+
+def _first_reports(executions: list[Execution], *kinds: str) -> list[Report]:
+    """Return each task's first reply of these kinds, in the order of their arrival."""
+    by_task: dict[str, Report] = {}
+    for report in _reports(executions, *kinds):
+        by_task.setdefault(report.task, report)
+    return list(by_task.values())
 
 
 def first_call(past: Past, kind: str) -> Call:
@@ -112,11 +125,23 @@ def _of_task(executions: list[Execution], task: str) -> list[Execution]:
     return [execution for execution in executions if execution.task == task]
 
 
+def _crashes(past: Past, worker: str, after: int = 0) -> list[Event]:
+    """Return a worker's crashes after the event with this sequence number."""
+    crashes = [fault for fault in past.faults if fault.kind == "crash" and fault.node == worker]
+    return [crash for crash in crashes if crash.seq > after]
+
+
 def _crash_after(past: Past, worker: str, seq: int, text: str) -> Evidence | None:
     """Cite a worker's first crash after an event, if it has had one."""
-    for fault in past.faults:
-        if fault.kind == "crash" and fault.node == worker and fault.seq > seq:
-            return cite(fault, text)
+    crashes = _crashes(past, worker, after=seq)
+    return cite(crashes[0], text) if crashes else None
+
+
+def _slowdown(past: Past) -> Call | None:
+    """Return the request that has made a worker a straggler, unless a crash has undone it."""
+    for call in past.calls:
+        if call.kind == "Slow" and not _crashes(past, call.node, after=call.seq):
+            return call
     return None
 
 
@@ -183,10 +208,14 @@ def _where_recorded(past: Past, reply: Envelope) -> str:
     return ""
 
 
+def _task_count(past: Past) -> int:
+    job = first_call(past, "Run").request
+    return len(job["maps"]) + len(job["reduces"])
+
+
 def _cite_job(past: Past) -> Evidence:
-    run = first_call(past, "Run")
-    task_count = len(run.request["maps"]) + len(run.request["reduces"])
-    return cite(run, f"{CLIENT} asks for a job of {task_count} tasks", at_request=True)
+    text = f"{CLIENT} asks for a job of {_task_count(past)} tasks"
+    return cite(first_call(past, "Run"), text, at_request=True)
 
 
 def _cite_restart(boot: Step, attribute: str = "") -> Evidence:
@@ -213,9 +242,11 @@ def _miscount_story(past: Past, word: str, count: int, expected: int, ending: Ev
     executions = _of_task(_executions(past), task)
     reports = _reports(executions, "Reduced")
     if not reports:
-        starts = [execution.cite_start() for execution in executions]
+        evidence = [ending, executions[-1].cite_start() if executions else _cite_job(past)]
+        if executions and (fate := _fate(past, executions[-1])):
+            evidence += fate.evidence
         clause = f"{task} counts that word, and the coordinator has no counts from it yet"
-        return Story("early-result", clause, [ending, *(starts[-1:] or [_cite_job(past)])])
+        return Story("early-result", clause, evidence)
 
     def count_in(report: Report) -> int:
         return int(report.reply["counts"].get(word, 0))
@@ -229,11 +260,6 @@ def _miscount_story(past: Past, word: str, count: int, expected: int, ending: Ev
         clause = f"that is the sum of {len(right)} replies for {task}"
         hint = "Are the counts of each execution added, instead of those of each task?"
         return Story("counted-twice", clause, [ending, *map(cite_count, right[:3])], hint)
-    if right:
-        last = right[-1]
-        clause = f"the right count has reached the coordinator from {last.reply.sender}"
-        restarts = [_cite_restart(boot) for boot in past.boots(COORDINATOR, since=last.time)]
-        return Story("counts-not-used", clause, [ending, cite_count(last), *restarts[:1]])
 
     chunks_with_word = [name for name, text in job["chunks"].items() if word in text.split()]
     for report in reversed(reports):
@@ -244,6 +270,12 @@ def _miscount_story(past: Past, word: str, count: int, expected: int, ending: Ev
             start = report.execution.cite_start(f", with no source for {omitted[0]}")
             hint = "A reduce task counts only the output of the map tasks in its `sources`"
             return Story("early-reduce", clause, [start, cite_count(report), ending], hint)
+
+    if right:
+        last = right[-1]
+        clause = f"the right count has reached the coordinator from {last.reply.sender}"
+        restarts = [_cite_restart(boot) for boot in past.boots(COORDINATOR, since=last.time)]
+        return Story("counts-not-used", clause, [ending, cite_count(last), *restarts[:1]])
     return Story("miscounted", "", [ending, *map(cite_count, reports[-3:])])
 
 
@@ -260,9 +292,18 @@ def why_unfinished(past: Past) -> Story:
     reduced = _reports(executions, "Reduced")
     if {report.task for report in reduced} >= set(job["reduces"]):
         last = reduced[-1]
-        arrival = _cite_arrival(past, last.reply, f"gets the counts of {last.task}")
-        evidence = [arrival, _cite_job(past)]
-        return Story("no-result", "every reduce task has reported, but no Result is sent", evidence)
+        arrival = _cite_arrival(past, last.reply, f"gets {last.task}'s counts after {last.wait}")
+        clause = f"every reduce task has reported, but no Result is sent to {CLIENT}"
+        return Story("no-result", clause, [arrival, _cite_job(past)])
+
+    # If tasks are still being finished, the first unfinished one is only the next in line.
+    finished = _first_reports(executions, "Mapped", "Reduced")
+    if finished and finished[-1].time >= past.now - GIVEN_UP:
+        last = finished[-1]
+        arrival = _cite_arrival(past, last.reply, f"is told that {last.task} is done")
+        idleness = _idle_story(past, executions)
+        facts = idleness.evidence if idleness else [_cite_job(past)]
+        return _progress_story(past, executions, [arrival, *facts])
 
     # A task that has failed says more than one that has merely never had its turn.
     started = {execution.task for execution in executions}
@@ -271,6 +312,22 @@ def why_unfinished(past: Past) -> Story:
             if story := _task_story(past, task, executions):
                 return story
     raise RuntimeError("an unfinished job has an unfinished task")
+
+
+def _progress_story(past: Past, executions: list[Execution], evidence: list[Evidence]) -> Story:
+    """Tell how far the job has come, without naming a cause."""
+    finished = _first_reports(executions, "Mapped", "Reduced")
+    clause = (
+        f"the coordinator has given out tasks {len(executions)} times, and {len(finished)} of the "
+        f"{_task_count(past)} tasks have been reported as done"
+    )
+    return Story("too-slow", clause, evidence)
+
+
+def _may_be_lost(past: Past, done: Report, executions: list[Execution]) -> bool:
+    """Return whether the coordinator may have a good reason to repeat a finished task."""
+    has_crashed = bool(_crashes(past, done.reply.sender, after=done.reply.seq))
+    return has_crashed or any(report.time > done.time for report in _reports(executions, "Missing"))
 
 
 def _forgotten_progress(past: Past, executions: list[Execution]) -> Story | None:
@@ -283,10 +340,11 @@ def _forgotten_progress(past: Past, executions: list[Execution]) -> Story | None
             task = done.task
             own = _of_task(executions, task)
             repeats = [execution for execution in own if execution.request.seq > restart.seq]
-            if repeats and earlier_boot.time < done.time < restart.time:
+            is_just_before = earlier_boot.time < done.time < restart.time
+            if repeats and is_just_before and not _may_be_lost(past, done, executions):
                 evidence = [
                     repeats[0].cite_start(", although it was done"),
-                    _cite_arrival(past, done.reply, f"learns that {task} is done"),
+                    _cite_arrival(past, done.reply, f"is told that {task} is done"),
                     _cite_restart(restart, _where_recorded(past, done.reply)),
                     done.execution.cite_start(),
                 ]
@@ -307,17 +365,19 @@ def _unused_reply(past: Past, executions: list[Execution]) -> Story | None:
     if not earlier:
         return None
     done = earlier[-1]
-    if any(report.time > done.time for report in _reports(executions, "Missing")):
-        return None  # Lost output is a good reason to repeat a task.
+    if _may_be_lost(past, done, executions):
+        return None
 
-    wait = f"{done.time - done.execution.request.time:.1f} s"
     evidence = [
         repeat.cite_start(" all the same"),
         done.execution.cite_start(),
-        _cite_arrival(past, done.reply, f"gets {done.reply.sender}'s reply after {wait}"),
+        _cite_arrival(past, done.reply, f"gets {done.reply.sender}'s reply after {done.wait}"),
     ]
     clause = f"{task} is given out again, although {done.reply.sender} has finished it"
-    hint = f"The reply comes after {wait}. Is the coordinator still waiting for it by then?"
+    hint = (
+        f"The reply comes after {done.wait}. Is the coordinator still waiting for it by then? If "
+        f"so, does it record that {task} is done, and keep that record?"
+    )
     return Story("reply-not-used", clause, evidence, hint)
 
 
@@ -329,7 +389,7 @@ def _task_story(past: Past, task: str, executions: list[Execution]) -> Story | N
 
     successes = _reports(own, "Mapped", "Reduced")
     if not successes:
-        return _failure_story(past, own)
+        return _failure_story(past, own, executions)
     if successes[0].reply.kind == "Mapped":
         return _lost_output_story(past, successes, executions)
     return None
@@ -356,10 +416,10 @@ def _lost_output_story(
     complaint = complaints[0]
     later = [execution for execution in executions if execution.request.time >= complaint.time]
     if repeats := _of_task(later, task):
-        return _failure_story(past, repeats)
+        return _failure_story(past, repeats, executions)
 
     evidence = [
-        _cite_arrival(past, complaint.reply, f"learns that the output of {task} is missing"),
+        _cite_arrival(past, complaint.reply, f"is told that the output of {task} is missing"),
         cite(mapped.reply, f"{mapper} finishes {task}, and keeps its output", key=task),
         loss,
     ]
@@ -368,18 +428,18 @@ def _lost_output_story(
             evidence.append(execution.cite_start(f", and still names {mapper} for {task}"))
             break
     clause = f"{mapper} has lost the output of {task}, and {task} is never run again"
-    hint = f"No reduce task can succeed until some worker has the output of {task}"
+    hint = f"Every reduce task that is not done yet needs the output of {task}"
     return Story("output-not-remade", clause, evidence, hint)
 
 
-def _failure_story(past: Past, executions: list[Execution]) -> Story:
-    """Tell of a task whose executions have all failed, or are still running."""
-    last = executions[-1]
-    fates = [(execution, _fate(past, execution)) for execution in executions]
+def _failure_story(past: Past, attempts: list[Execution], executions: list[Execution]) -> Story:
+    """Tell of a task whose attempts have all failed, or have had no reply yet."""
+    last = attempts[-1]
+    fates = [(execution, _fate(past, execution)) for execution in attempts]
     failures = [(execution, fate) for execution, fate in fates if fate is not None]
     if not failures:
-        clause = f"{last.worker} is still running {last.task}"
-        return Story("still-running", clause, [last.cite_start(), _cite_job(past)])
+        start = last.cite_start(", and has no reply yet")
+        return _progress_story(past, executions, [start, _cite_job(past)])
 
     last_failed, last_fate = failures[-1]
     if last_failed is last and last.request.time < past.now - GIVEN_UP:
@@ -390,24 +450,25 @@ def _failure_story(past: Past, executions: list[Execution]) -> Story:
     typical = [(execution, fate) for execution, fate in failures if fate.diagnosis == diagnosis]
     evidence: list[Evidence] = []
     for execution, fate in typical[-2:]:
-        evidence += [execution.cite_start(" again" if evidence else ""), *fate.evidence]
+        evidence += [
+            execution.cite_start(" in another attempt" if evidence else ""),
+            *fate.evidence,
+        ]
     _, cause = typical[-1]
     verb = "fails" if len(typical) == 1 else "keeps failing"
     return Story(diagnosis, f"{last.task} {verb} because {cause.clause}", evidence, cause.hint)
 
 
 def _never_repeated_story(past: Past, failed: Execution, fate: Story) -> Story:
-    clause = f"{failed.task} fails because {fate.clause}, and is never tried again"
+    clause = f"{failed.task} fails because {fate.clause}, and is not tried again"
     evidence = [failed.cite_start(), *fate.evidence]
     if failed.request.delivered is not None:
         evidence.append(_cite_arrival(past, failed.request, f"begins {failed.task}"))
-    hint = ""
-    is_unanswered = failed.reply is None or failed.reply.delivered is None
-    if is_unanswered and not past.boots(COORDINATOR, since=failed.request.time):
-        hint = (
-            f"No reply comes. Is the coordinator still waiting for {failed.worker}, or has it no "
-            "worker left to ask?"
-        )
+    hint = f"What makes the coordinator give out {failed.task} again, to whom, and how soon?"
+    if fate.diagnosis == "abandoned":
+        hint = fate.hint
+    elif failed.reply is None or failed.reply.delivered is None:
+        hint = f"No reply comes. {hint}"
     return Story("never-repeated", clause, evidence, hint)
 
 
@@ -418,7 +479,7 @@ def _fate(past: Past, execution: Execution) -> Story | None:
     request = execution.request
     reply = execution.reply
     if request.dropped == "down":
-        hint = "A worker may stay down for good. Does the task ever go to another?"
+        hint = "A worker may stay down for good, and then no attempt on that worker succeeds"
         return Story("worker-down", "it is sent to a worker that is down", [], hint)
     if request.dropped:
         return Story("message-lost", "the request is lost", [])
@@ -432,21 +493,23 @@ def _fate(past: Past, execution: Execution) -> Story | None:
         next_task = step.message["task"]
         sequel = ", and begins it anew" if next_task == task else f" for {next_task}"
         fact = cite(step, f"{worker} abandons {task}{sequel}")
-        duration = (
-            "A map task can take 3 s" if request.kind == "Map" else "A reduce task takes 0.5 s"
+        slowdown = _slowdown(past)
+        who = f"the straggler {worker}" if slowdown and slowdown.node == worker else worker
+        hint = (
+            "A worker abandons its task if it gets another. Here the next request reaches "
+            f"{who} {step.time - request.time:.1f} s after {task} was given out"
         )
-        hint = f"A worker abandons its task if it gets another. {duration}"
-        return Story("abandoned", "its worker gets a new task before it is done", [fact], hint)
+        return Story("abandoned", "its worker gets another request too soon", [fact], hint)
     if reply is None:
         return None
+    if reply.dropped:
+        fact = cite(reply, f"{worker}'s reply for {task} is lost")
+        return Story("message-lost", "the reply is lost", [fact])
     if reply.kind == "Missing":
         lost_task = reply["maps"][0]
         source = request["sources"][lost_task]
         fact = cite(reply, f"{worker} cannot fetch the output of {lost_task} from {source}")
-        return Story("wrong-source", "some map output is not at its source", [fact])
-    if reply.dropped:
-        fact = cite(reply, f"{worker} finishes {task}, but its reply is lost")
-        return Story("message-lost", "the reply is lost", [fact])
+        return Story("output-missing", "it cannot fetch some map output", [fact])
     return None
 
 
@@ -475,30 +538,30 @@ def _timeline(past: Past, executions: list[Execution]) -> Story:
 
 def _end_of_phase(executions: list[Execution], kind: str) -> Report | None:
     """Return the last reply of this kind that is the first for its task."""
-    first_reports: dict[str, Report] = {}
-    for report in _reports(executions, kind):
-        first_reports.setdefault(report.task, report)
-    return max(first_reports.values(), key=lambda report: report.time, default=None)
+    reports = _first_reports(executions, kind)
+    return reports[-1] if reports else None
 
 
 def _cite_end_of_phase(past: Past, last: Report) -> Evidence:
     phase = last.execution.request.kind.lower()
-    return _cite_arrival(past, last.reply, f"learns that the last {phase} task is done")
+    return _cite_arrival(past, last.reply, f"is told that the last {phase} task is done")
 
 
 def _idle_workers(past: Past, executions: list[Execution], start: float, end: float) -> list[str]:
-    """Return the workers that have had no task from `start` until `end`."""
+    """Return the workers that have had no task from `start` until `end`, and have never crashed."""
     busy = set()
     for execution in executions:
         ending = execution.reply or execution.replaced_in
         if execution.request.time < end and (ending is None or ending.time > start):
             busy.add(execution.worker)
-    return [worker for worker in _workers(past) if worker not in busy]
+    return [
+        worker for worker in _workers(past) if worker not in busy and not _crashes(past, worker)
+    ]
 
 
 def _straggler_story(past: Past, executions: list[Execution]) -> Story | None:
     """Tell of a task that only the straggler has been running, although a worker was free."""
-    slowdown = next((call for call in past.calls if call.kind == "Slow"), None)
+    slowdown = _slowdown(past)
     if slowdown is None or slowdown.question is None:
         return None
     straggler = slowdown.node

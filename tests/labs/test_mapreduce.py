@@ -59,10 +59,21 @@ def test_each_reduce_task_of_the_usual_job_has_words():
     assert {zlib.crc32(word.encode()) % REDUCES for word in WORDS} == set(range(REDUCES))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("stage", "old", "new", "part", "seed", "diagnosis", "fact"),
     [
         (2, "timeout=3.5", "timeout=2", "crash", 4, "reply-not-used", "reply after 3.0 s"),
+        (2, "timeout=3.5", "timeout=0.3", "parallel", 0, "abandoned", "in another attempt"),
+        (
+            2,
+            "        self.idle.append(worker)\n",
+            "        await self.sleep(3)\n        self.idle.append(worker)\n",
+            "crash",
+            2,
+            "too-slow",
+            "is done",
+        ),
         (
             1,
             "        self.record(worker, task, reply)\n",
@@ -75,7 +86,12 @@ def test_each_reduce_task_of_the_usual_job_has_words():
             "the last map task is done",
         ),
     ],
-    ids=["a reply after the timeout", "a pause between the phases"],
+    ids=[
+        "a reply after the timeout",
+        "a timeout before any reply",
+        "steady but slow work",
+        "a pause between the phases",
+    ],
 )
 def test_a_slip_is_told_by_its_cause(stage, old, new, part, seed, diagnosis, fact):
     program = program_after("mapreduce", stage).replace(old, new)
@@ -84,11 +100,18 @@ def test_a_slip_is_told_by_its_cause(stage, old, new, part, seed, diagnosis, fac
     assert any(fact in evidence.text for evidence in violation.evidence)
 
 
+def test_a_task_whose_output_was_missing_is_not_called_forgotten_after_a_restart():
+    program = MAPREDUCE.solution.replace("self.sources[task] = worker", 'self.sources[task] = "w1"')
+    program = program.replace("self.idle = list(self.peers)", "self.idle = list(self.peers[1:])")
+    assert MAPREDUCE.run(program, "restart", 0).violation.diagnosis == "output-missing"
+
+
 def test_the_job_in_the_text_has_the_counts_of_its_table():
     cluster = loaded_cluster(NAMES["Coordinator"])
     job = NAMES["Run"](list(CHUNKS), ["reduce1", "reduce2"])
     result = cluster.client("ann").call("coord", job, timeout=5.0)
     assert result.counts == {"be": 2, "not": 1, "or": 1, "to": 2}
+    assert cluster.nodes["coord"].results["reduce1"] == {"to": 2}
 
 
 @pytest.mark.usefixtures("slow")
