@@ -52,6 +52,8 @@ class Memory(Node):
         [True, False]
     """
 
+    drawn = {"show": []}  # its narrator draws the objects instead
+
     # A cluster instantiates its nodes itself, so `_memory_class` sets these in a subclass.
     _program: ClassVar[type[Process]]
     _n: ClassVar[int]

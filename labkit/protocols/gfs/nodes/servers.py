@@ -310,6 +310,8 @@ def checksum(version, text):
 class ChunkServer(Machine):
     """Stores chunk replicas, and orders the writes to those for which it holds a lease."""
 
+    drawn = {"show": []}  # its narrator draws the chunks instead
+
     HEARTBEAT_INTERVAL = 0.1  # seconds
     # Pushed data whose write never comes must not pile up, so the oldest is evicted (section 3.1).
     MAX_PUSHED = 20
