@@ -85,10 +85,17 @@ def test_the_count_of_omitted_attributes_opens_them(page: Page, monkeypatch, key
     expect(page.locator(".lk-inspector")).to_be_focused()
 
 
-def test_the_count_of_omitted_items_opens_them(page: Page, monkeypatch):
+@pytest.mark.parametrize("key", [None, "Enter"])
+def test_the_count_of_omitted_items_opens_them(page: Page, monkeypatch, key):
     cluster = booted(jobs=list(range(40)))
     show(page, LiveView(cluster, Mock(time=lambda: 0.0), speed=None), monkeypatch)
-    page.locator("[data-node=n1] .lk-cells-note").click()
+    count = page.get_by_role("button", name="+30: show all attributes of n1")
+    if key:
+        page.locator("[data-node=n1]").press("Tab")
+        expect(count).to_be_focused()
+        page.keyboard.press(key)
+    else:
+        count.click()
     expect(page.locator(".lk-inspector header + div dt").first).to_have_text("jobs")
     expect(page.locator(".lk-inspector")).to_be_focused()
 

@@ -117,6 +117,56 @@ def test_a_card_shows_every_public_attribute_in_the_order_of_assignment(attribut
     assert [(name_of(row), texts(row)) for row in rows] == list(expected.items())
 
 
+def test_a_collection_without_items_says_so_and_none_is_not_called_empty():
+    class Collector(Node):
+        def start(self):
+            self.data = {}
+            self.acks = [] if self.id == "n1" else None
+
+    cluster = Cluster(Collector, size=2)
+    cluster.run(0.1)
+    shown = words(Replay(cluster, at=0.1).first_frame().svg)
+    assert [word for word in shown if word in ("empty", "None")] == [*["empty"] * 3, "None"]
+
+
+def test_nodes_that_are_squeezed_into_discs_count_their_attributes():
+    cluster = Cluster(Store, size=12)
+    for number in range(6):
+        cluster.client(f"c{number}").call(cluster.ids[number], Write("x", number))
+    replay = Replay(cluster, at=cluster.now)
+    assert words(replay.first_frame().svg).count("+2") == 12
+
+
+@pytest.mark.parametrize(
+    ("declared", "names"),
+    [
+        ({}, ["queue", "busy", "limit", "queue"]),
+        ({"show": []}, ["queue"]),
+        ({"show": ["limit"]}, ["limit"]),
+    ],
+)
+def test_a_narrators_drawing_hides_no_attribute_unless_the_class_says_so(declared, names):
+    class Order(Message):
+        number: int
+
+    class Server(Node):
+        drawn = declared
+
+        def start(self):
+            self.queue = 2
+            self.busy = True
+            self.limit = 5
+
+        @on(Order)
+        def order(self, msg, sender):
+            self.queue += 1
+
+    cluster = Cluster(Server, size=2)
+    cluster.client("ann").invoke("n1", Order(1))
+    cluster.run(0.1)
+    assert list(map(name_of, last_elements(cluster))) == names
+
+
 def test_the_disk_follows_the_attributes():
     rows = last_elements(diverged(WriteThroughStore))
     assert list(map(name_of, rows)) == ["data", "writes", "disk"]

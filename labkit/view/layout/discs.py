@@ -59,12 +59,15 @@ def as_discs(cast: Cast, ids: Party, space: Space) -> Floor:
         name_x, text_y = _roomiest((x, y), offsets, taken)
         taken.append((x + name_x, y + text_y))
         name_y = text_y - (text_height - cards.LINE_HEIGHT) // 2
+        # A disc has no room for tables. Their count stands opposite its name.
+        share = -(radius + cards.OMITTED_WIDTH * 2 // 3) / math.hypot(name_x, text_y)
+        count = cards.omitted_room((round(share * name_x), round(share * text_y)))
         shape = Shape(
             radius=radius,
             box=None,
             name=[name_x, name_y, width],
             status=[name_x, name_y + cards.LINE_HEIGHT, width] if has_status else None,
-            rooms=[],
+            rooms=[count] if cast.tables[id] and len(cast.nodes) <= MAX_LARGE_DISCS else [],
         )
         floor["cards"][id] = make_card(floor, shape, (x, y), drift=places[id][0])
     return floor

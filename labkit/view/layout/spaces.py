@@ -27,7 +27,7 @@ SPACES = (
     Space(width=925, height=330, corridor=170),  # beside a prediction or the file browser
     Space(width=750, height=330, corridor=120),  # the debugger, or a page of the book
     Space(width=708, height=330, corridor=105),  # between a prediction and the file browser
-    Space(width=520, height=330, corridor=90),  # beside the inspector
+    Space(width=520, height=330, corridor=90),  # a narrow window
     NARROW,
 )
 
