@@ -89,7 +89,7 @@ def test_the_count_of_omitted_attributes_opens_them(page: Page, monkeypatch, key
 def test_the_count_of_omitted_items_opens_them(page: Page, monkeypatch, key):
     cluster = booted(jobs=list(range(40)))
     show(page, LiveView(cluster, Mock(time=lambda: 0.0), speed=None), monkeypatch)
-    count = page.get_by_role("button", name="+30: show all attributes of n1")
+    count = page.get_by_role("button", name="show all attributes of n1")
     if key:
         page.locator("[data-node=n1]").press("Tab")
         expect(count).to_be_focused()
