@@ -6,7 +6,6 @@ is tried before it is shown, and begins with a warning if it gives another trace
 
 from __future__ import annotations
 
-import dataclasses
 import inspect
 import json
 import math
@@ -18,11 +17,11 @@ from typing import Any
 
 from labkit.cluster.forking import Input
 from labkit.cluster.simulation import FIRST_INSTANT, Cluster
+from labkit.engine.data.records import field_names
 from labkit.engine.faults.faults import Fault
 from labkit.engine.network import latency
 from labkit.engine.stdlib.quiet import quietly
 from labkit.errors import LabkitError
-from labkit.message import Message
 
 # The cell's name for its cluster. With "cluster", it would often replace the notebook's own.
 VARIABLE = "scene"
@@ -209,7 +208,7 @@ class _Source:
             case latency.Model():
                 self._import("labkit", "latency")
                 return repr(value)
-        if (names := _field_names(value)) is not None:
+        if (names := field_names(type(value))) is not None:
             fields = {name: getattr(value, name) for name in names}
             return self.instance(type(value), [], _without_defaults(type(value), fields))
         if isinstance(value, dict | list | tuple | set | frozenset):
@@ -256,12 +255,3 @@ def _literal(value: str | bytes | float | None) -> str:
     if isinstance(value, float) and not math.isfinite(value):
         return f'float("{value}")'
     return repr(value)
-
-
-def _field_names(value: Any) -> Iterable[str] | None:
-    """Return the fields of a message, a dataclass or a named tuple, or None for another value."""
-    if isinstance(value, Message):
-        return value.__struct_fields__
-    if dataclasses.is_dataclass(value):
-        return [field.name for field in dataclasses.fields(value)]
-    return getattr(value, "_fields", None)

@@ -113,7 +113,6 @@ export function focusedElement(neighbour) {
 const ICON_PATHS = {
   back: "M10.5 3v10L4.5 8z M3 3h1.4v10H3z",
   forward: "M5.5 3v10l6-5z M11.6 3H13v10h-1.4z",
-  previous: "M8 3v10L2.5 8z M13.5 3v10L8 8z",
   next: "M8 3v10l5.5-5z M2.5 3v10L8 8z",
   live: "M8 4.2a3.8 3.8 0 1 0 0 7.6a3.8 3.8 0 1 0 0-7.6z",
   copy: "M5.5 1.5h7v9h-7z M3 4.5v9h7",
@@ -127,7 +126,7 @@ const ICON_PATHS = {
   won: "M8 1a7 7 0 1 0 0 14A7 7 0 0 0 8 1z M5.2 8.2l2 2 3.7-4",
   lost: "M8 1a7 7 0 1 0 0 14A7 7 0 0 0 8 1z M5.7 5.7l4.6 4.6 M10.3 5.7l-4.6 4.6",
 };
-const FILLED_ICONS = new Set(["back", "forward", "previous", "next", "live"]);
+const FILLED_ICONS = new Set(["back", "forward", "next", "live"]);
 
 /** @typedef {keyof typeof ICON_PATHS} IconName */
 

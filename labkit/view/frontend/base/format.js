@@ -3,9 +3,6 @@
 /** The approximate width of a character in the 11-pixel font of labels, in pixels. */
 export const CHARACTER_WIDTH = 6.1;
 
-/** How many colours the classes `lk-hue-0`, `lk-hue-1`, ... provide. */
-export const HUE_COUNT = 5;
-
 /**
  * Join the parts that are present, as in `joinPresent(" · ", [name, isDown && "crashed"])`.
  * @param {string} separator

@@ -12,8 +12,8 @@ const SHAPES = [
   "star",
   "pill",
 ];
-/** A type's colour only tells it from the others, so none of these has a meaning. */
-const COLORS = ["tint1", "tint2", "tint3", "tint4", "ink"];
+/** These only tell message types or nodes apart, so none of them has a meaning. */
+export const COLORS = ["tint1", "tint2", "tint3", "tint4", "ink"];
 
 /** The SVG path of a leader's crown, whose base is centred on the origin. */
 export const CROWN_PATH = "M-13 0L-15 -11L-6.5 -5L0 -14L6.5 -5L15 -11L13 0Z";

@@ -7,7 +7,7 @@ import { formatPoint } from "../base/geometry.js";
 import { clipToWidth, measureText, SMALL_SIZE } from "../base/measure.js";
 import { clamp } from "../base/numbers.js";
 import { gaugeText, itemsOf, recordText } from "../data/drawings.js";
-import { describeCells, drawCells } from "./cells.js";
+import { describeCells, drawCells, drawText } from "./cells.js";
 
 /** @import { DrawnElement, DrawnItem, Room, SceneNode } from "../types.d.ts" */
 
@@ -59,15 +59,6 @@ export function drawElement(element, room, moment) {
     note && room.note.length ? drawText(note, "lk-element-note", room.note) : null,
     svg("g", { transform: `translate(${x} ${y})` }, shapes),
   );
-}
-
-/**
- * @param {string} text
- * @param {string} className
- * @param {number[]} place
- */
-function drawText(text, className, [x, y]) {
-  return svg("text", { class: className, x, y, dy: "0.35em" }, text);
 }
 
 /**

@@ -99,7 +99,7 @@ function messageEntries(types, glyphs) {
 function messageSymbol({ shape, color, hollow }) {
   return svg(
     "g",
-    { class: `lk-flight lk-${color} ${hollow ? "lk-hollow" : ""}` },
+    { class: `lk-${color} ${hollow ? "lk-hollow" : ""}` },
     svg("path", { class: "lk-glyph", d: outline(shape, 6) }),
   );
 }

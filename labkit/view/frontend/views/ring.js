@@ -1,6 +1,7 @@
 /* The hash ring: the nodes' tokens, the arcs that they own, the keys, and the latest change. */
 import { classes, html, setAttribute, setChildren, setText, svg } from "../base/dom.js";
-import { HUE_COUNT, joinPresent } from "../base/format.js";
+import { joinPresent } from "../base/format.js";
+import { COLORS } from "../base/glyphs.js";
 import { gather } from "../data/gather.js";
 import {
   fractionOf,
@@ -154,7 +155,8 @@ class RingPanel {
    */
   _nodeClasses(id) {
     const index = this._trace.nodes.indexOf(id);
-    return `lk-hue-${index % HUE_COUNT} lk-dash-${Math.floor(index / HUE_COUNT) % DASH_COUNT}`;
+    const dashes = Math.floor(index / COLORS.length) % DASH_COUNT;
+    return `lk-${COLORS[index % COLORS.length]} lk-dash-${dashes}`;
   }
 
   /**
