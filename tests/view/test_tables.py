@@ -1,5 +1,6 @@
 """Without any drawing code, the cards show what the replicas hold and where they disagree."""
 
+import enum
 import re
 from dataclasses import dataclass, field, replace
 
@@ -524,3 +525,43 @@ def test_items_about_nodes_can_disagree_only_if_the_nodes_copy_them():
     cluster.run(0.1)
     assert colours(cluster, "counts") == [None, None, "gap"]
     assert colours(cluster, "heard") == [None, None, None]
+
+
+def test_nodes_with_different_items_list_their_own_until_one_is_shared():
+    cluster = Cluster(Store, size=2)
+    ann = cluster.client("ann")
+    for node, key in [("n1", "a"), ("n1", "b"), ("n2", "c"), ("n2", "d")]:
+        ann.call(node, Write(key, 1))
+    data, _ = last_elements(cluster, "n2")
+    assert data["cells"] == [{"head": "", "text": "c: 1"}, {"head": "", "text": "d: 1"}]
+
+    ann.call("n2", Write("a", 1))
+    data, _ = last_elements(cluster, "n2")
+    assert texts(data) == {"a": "1", "b": None, "c": "1", "d": "1"}
+
+
+@pytest.mark.parametrize("container", [list, set])
+def test_each_node_keeps_its_own_latest_item_in_view(container):
+    class Printer(Node):
+        def start(self):
+            self.jobs = container(f"{self.id}-{n}" for n in range(2 if self.id == "n1" else 40))
+
+    cluster = Cluster(Printer, size=2)
+    cluster.run(0.1)
+    (row,) = last_elements(cluster, "n1")
+    assert row["cells"][row["order"][0]] == {"head": "", "text": "n1-1"}
+
+
+def test_a_role_that_is_an_enum_gets_the_captions_of_an_election():
+    Role = enum.Enum("Role", "FOLLOWER LEADER")
+
+    class Usurper(Node):
+        async def start(self):
+            self.role = Role.FOLLOWER
+            self.term = 1
+            await self.sleep(0.1)
+            self.role = Role.LEADER
+
+    cluster = Cluster(Usurper, size=1)
+    cluster.run(1.0)
+    assert "n1 becomes leader" in transcript(cluster.trace)
