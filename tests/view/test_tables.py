@@ -552,16 +552,24 @@ def test_each_node_keeps_its_own_latest_item_in_view(container):
     assert row["cells"][row["order"][0]] == {"head": "", "text": "n1-1"}
 
 
-def test_a_role_that_is_an_enum_gets_the_captions_of_an_election():
-    Role = enum.Enum("Role", "FOLLOWER LEADER")
+def test_an_election_in_a_learners_own_words_gets_a_winner_and_no_false_count():
+    Role = enum.Enum("Role", "FOLLOWER CANDIDATE LEADER")
 
-    class Usurper(Node):
+    class Elector(Node):
         async def start(self):
             self.role = Role.FOLLOWER
             self.term = 1
             await self.sleep(0.1)
-            self.role = Role.LEADER
+            if self.id == "n1":
+                self.role = Role.CANDIDATE
+                await self.call("n2", Write("leader", 1), timeout=1.0)
+                self.role = Role.LEADER
 
-    cluster = Cluster(Usurper, size=1)
+        @on(Write)
+        def agree(self, msg, sender):
+            return msg
+
+    cluster = Cluster(Elector, size=3)
     cluster.run(1.0)
+    assert "not a majority" not in transcript(cluster.trace)
     assert "n1 becomes leader" in transcript(cluster.trace)
