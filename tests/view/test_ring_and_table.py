@@ -146,3 +146,14 @@ def test_the_player_and_the_stills_route_the_links_of_a_parted_ring_alike(tmp_pa
     floor = Floor(plan, ROOM, sides)
     expected = [number for pair in pairs for number in floor.route(*pair).at(0.7)]
     assert json.loads(run_with_frontend(script, tmp_path)) == pytest.approx(expected, abs=1.5)
+
+
+def test_the_buttons_leave_the_card_you_if_a_nodes_tables_share_its_column():
+    cluster = Cluster({"boss": Coordinator, "w1": Participant, "w2": Participant})
+    cluster.run(0.1)
+    cast = Cast(is_live=True)
+    cast.reserve_requests(["boss"], ["Transact"])
+    Director(cluster.trace, Focus(show=["disk"]), cast=cast).since()
+    seats = Floor(make_plan(cast, groups={}), ROOM).seats
+    assert seats["you"].centre[0] == seats["boss"].centre[0]
+    assert not seats["you"].shape["rooms"]
