@@ -53,6 +53,8 @@ class Server(Node):
     While its disk is full, every order fails immediately.
     """
 
+    drawn = {"show": []}  # the pictures draw its queue instead
+
     def start(self):
         self.queue = 0
         self.active = 0
