@@ -149,7 +149,7 @@ def test_the_player_and_the_stills_route_the_links_of_a_parted_ring_alike(tmp_pa
 
 
 def test_the_buttons_leave_the_card_you_if_a_nodes_tables_share_its_column():
-    cluster = Cluster({"boss": Coordinator, "w1": Participant, "w2": Participant})
+    cluster = Cluster(nodes={"boss": Coordinator, "w1": Participant, "w2": Participant})
     cluster.run(0.1)
     cast = Cast(is_live=True)
     cast.reserve_requests(["boss"], ["Transact"])
