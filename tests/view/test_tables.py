@@ -563,6 +563,7 @@ def test_an_election_in_a_learners_own_words_gets_a_winner_and_no_false_count():
             if self.id == "n1":
                 self.role = Role.CANDIDATE
                 await self.call("n2", Write("leader", 1), timeout=1.0)
+                await self.sleep(0.1)
                 self.role = Role.LEADER
 
         @on(Write)
