@@ -80,6 +80,7 @@ def build(
 
         download = handout.build(course, week=week, self_study=self_study, hide_answers=self_study)
         handouts.write_zip(download, omitted_entries, site)
+        shutil.copy(stock_folder() / "NOTICE", site / "NOTICE.txt")
         if pdf_browser:
             (site / printing.PDF).touch()  # It is made from resolved pages, which link to it.
         links.resolve(site, sources, course.root)
