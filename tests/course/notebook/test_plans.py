@@ -96,7 +96,7 @@ def test_the_start_page_shows_the_survey_and_marks_the_rest_as_electives() -> No
     # A lab without a unit has a tile of its own, like a unit. The survey has no such lab.
     lab_tiles = [lab.unit for lab in COURSE.labs].count(None)
     for page in (overview().html, (COURSE.root / START).read_text("utf-8")):
-        assert f"{len(survey.labs)} labs in your plan, “{survey.title}”" in page
+        assert f"Your plan, “{survey.title}”: {len(survey.units)} units" in page
         assert f"Electives add {len(COURSE.units) - len(survey.units)} units and" in page
         assert page.count("<section") == len({unit.part for unit in COURSE.units})
         assert page.count(">Elective<") == len(COURSE.units) - len(survey.units) + lab_tiles
