@@ -23,7 +23,6 @@ A step is a node's reaction to one event, as in `labkit.engine`. The constant `d
 unrelated: it is the weight of an ordinary caption.
 """
 
-from labkit.view.live import show_live
 from labkit.view.replay import Replay
 
-__all__ = ["Replay", "show_live"]
+__all__ = ["Replay"]

@@ -70,7 +70,8 @@ def test_a_system_without_connections_equals_a_fully_linked_cluster():
 def test_a_system_takes_its_nodes_and_shows_its_cluster(monkeypatch):
     shown = []
     monkeypatch.setattr(
-        "labkit.view.show_live", lambda cluster, *views, **_: shown.append((cluster.ids, views))
+        "labkit.view.live.show_live",
+        lambda cluster, *views, **_: shown.append((cluster.ids, views)),
     )
     system = DistributedSystem({"a": Greeter})
     system.add_node("b", Greeter)

@@ -82,7 +82,10 @@ def simulated_process() -> Process | None:
 
 
 def is_writing_log() -> bool:
-    """Return whether a handler of `logging` has led to this call, while it handles a record."""
+    """Return whether a handler of `logging` has led to this call, while it handles a record.
+
+    Only the stack can tell, because the standard library's handlers make these calls themselves.
+    """
     frame: FrameType | None = sys._getframe(1)
     while frame is not None and frame.f_code is not _HANDLE_LOG_RECORD:
         frame = frame.f_back
