@@ -222,6 +222,17 @@ def test_neither_a_collection_nor_its_empty_columns_displace_a_single_value(max_
     assert line.width <= max_width
 
 
+@pytest.mark.parametrize("max_width", range(300, 600, 50))
+def test_a_constant_collection_hides_no_item_of_one_that_has_changed(max_width):
+    links, routes = last_elements(booted(links=[0] * 5, routes=["n2, 1"] * 5))
+    demands = {
+        "links": demand_of(links, is_live=False),
+        "routes": replace(demand_of(routes, is_live=False), has_changed=True),
+    }
+    rooms = line_of_tables(demands, max_width, height=28).rooms
+    assert [room["columns"] for room in rooms if room["slot"] == "routes"] == [5]
+
+
 def test_the_parts_of_an_object_are_none_on_a_node_that_has_none_yet():
     @dataclass
     class Job:

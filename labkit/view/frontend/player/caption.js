@@ -52,9 +52,11 @@ export class CaptionPanel {
     const outcome = showsOutcome ? film.outcomeAt(time) : null;
     this.element.hidden = this.player.isAtStep && !outcome && !this._isAboutLastStep(caption);
 
-    const isOutdated = !isViolation && !outcome && this._isOutdated(caption);
     const index = film.indexAt(time);
-    this.timeSign.hidden = !this.player.playing || !isGap(film.captions[index]);
+    const isTimePassing = this.player.playing && isGap(film.captions[index]);
+    const isNews = this.player.isCaptionFresh && !isTimePassing;
+    const isOutdated = !isViolation && !outcome && !isNews && this._isOutdated(caption);
+    this.timeSign.hidden = !isTimePassing;
     this.readingBar.style.scale = `${this.player.unreadFraction.toFixed(3)} 1`;
 
     const key = [film.version, index, isLagging, isOutdated, Boolean(outcome)].join();
@@ -116,7 +118,7 @@ export class CaptionPanel {
    * @param {Caption | undefined} caption
    */
   _isOutdated(caption) {
-    if (!caption || this.player.isCaptionFresh) return false;
+    if (!caption) return false;
     const { trace, scene } = this.player;
     const { seq } = caption;
     const end = seq === undefined ? trace.countAt(eventTime(caption)) : trace.stepEnd(seq);
