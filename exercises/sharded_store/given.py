@@ -156,7 +156,7 @@ class Log(Raft):
 class Replica(Node):
     """A member of a replica group, with its copy of the group's log."""
 
-    drawn = {"role": "raft.role"}
+    drawn = {"role": "raft.role", "show": []}
 
     def start(self):
         self.group = self.id[0]
