@@ -10,8 +10,8 @@ const PROBE_DISTANCE = 3;
 /** A shape that is more transparent than this does not hide a text. */
 const MIN_COVERING_OPACITY = 0.3;
 
-/** These are for screen readers, tooltips and closed menus. */
-const UNSEEN = ".lk-aloud, .lk-said, title, option";
+/** These are for screen readers, the keyboard's focus, tooltips and closed menus. */
+const UNSEEN = ".lk-aloud, .lk-said, .lk-on-note, title, option";
 /** An ellipsis in these means "there is more to choose", and not that a text was cut. */
 const CONTROLS = "button, select, .lk-legend, .lk-picture-legend, .lk-view-legend";
 /** The debugger abbreviates a program's values on purpose, since they can have any length. */

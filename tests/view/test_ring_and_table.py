@@ -157,3 +157,10 @@ def test_the_buttons_leave_the_card_you_if_a_nodes_tables_share_its_column():
     seats = Floor(make_plan(cast, groups={}), ROOM).seats
     assert seats["you"].centre[0] == seats["boss"].centre[0]
     assert not seats["you"].shape["rooms"]
+
+
+@pytest.mark.parametrize("size", [5, 6])
+def test_on_a_ring_of_cards_with_tables_no_link_runs_through_a_card(size):
+    cluster = Cluster(RaftLog, size=size, seed=1)
+    cluster.run(0)
+    assert plan_problems(story(cluster.trace, Focus(ring=True))["plan"]) == []

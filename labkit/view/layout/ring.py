@@ -47,7 +47,9 @@ def on_a_ring(cast: Cast, ids: Party, space: Space) -> Floor | None:
         return None
     columns = [left, right]
     full_height = max(space.comfortable_height - 2 * MARGIN, *map(Column.height, columns))
-    floor = empty_floor(bend=ring_bend(len(ids)), height=full_height + 2 * MARGIN)
+    # The rows of a table stand in a straight line, so only a bent link can pass one of them.
+    bend = MAX_BEND if left.headed or right.headed else ring_bend(len(ids))
+    floor = empty_floor(bend=bend, height=full_height + 2 * MARGIN)
     floor["width"] = sum(column.width for column in columns) + corridor + 2 * MARGIN
     floor["stretch"] = MAX_STRETCH
     for index, column in enumerate(columns):
