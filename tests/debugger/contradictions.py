@@ -86,7 +86,7 @@ class DiagramFacts:
     def has_call(self, call):
         numbers = defaultdict(dict)  # by call, and then by the kind of event
         for event in self.trace.select(*CLIENT_KINDS, node=call.client):
-            if (step := self.recording.step_at(event.seq)) and step.time <= self.diagram.end_time:
+            if event.time <= self.diagram.end_time and (step := self.recording.step_at(event.seq)):
                 numbers[event.id][event.kind] = step.number
         calls = [steps for steps in numbers.values() if steps["invoke"] == call.start]
         if call.end is not None:
