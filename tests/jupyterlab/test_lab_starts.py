@@ -18,13 +18,13 @@ def test_a_click_on_the_start_page_chooses_a_plan_that_is_remembered(lab: Lab) -
     course_map = page.locator(".labkit-questions .labkit-overview")
     lab.run_all(page)
     page.get_by_role("button", name="Build a store").click()
-    expect(course_map).to_contain_text("Build a store:")
+    expect(course_map).to_contain_text("Your plan, “Build a store”")
 
     lab.run_all(page)
     lab.wait_idle(page)
-    expect(course_map).to_contain_text("Build a store:")
+    expect(course_map).to_contain_text("Your plan, “Build a store”")
     page.get_by_role("button", name="The whole course").click()
-    expect(course_map).not_to_contain_text("Build a store:")
+    expect(course_map).not_to_contain_text("Your plan, “Build a store”")
 
     course_map.get_by_role("link", name="Unit 1: Introduction to distributed systems").click()
     expect(page.get_by_role("tab", name="01-welcome.ipynb")).to_be_visible()

@@ -114,7 +114,7 @@ def test_overview_shows_every_won_goal_and_the_parts_of_the_course() -> None:
     assert "★ 2 goals won" in html and all(f"★ {goal}" in html for goal in goals)
     parts = {unit.part for unit in COURSE.units}
     assert len(parts) == 8
-    assert html.count("</section>") == len(parts) + 1  # mapreduce has no unit, and so no part.
+    assert html.count("</section>") == len(parts)
 
 
 @pytest.mark.usefixtures("slow")

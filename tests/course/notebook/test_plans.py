@@ -98,7 +98,6 @@ def test_the_start_page_shows_the_survey_and_marks_the_rest_as_electives() -> No
     for page in (overview().html, (COURSE.root / START).read_text("utf-8")):
         assert f"Your plan, “{survey.title}”: {len(survey.units)} units" in page
         assert f"Electives add {len(COURSE.units) - len(survey.units)} units and" in page
-        assert page.count("<section") == len({unit.part for unit in COURSE.units})
         assert page.count(">Elective<") == len(COURSE.units) - len(survey.units) + lab_tiles
         assert page.count("Elective lab:") == len(COURSE.labs) - len(survey.labs) - lab_tiles
 

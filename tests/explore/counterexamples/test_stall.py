@@ -209,3 +209,12 @@ def test_a_timetable_that_stands_for_a_partition_is_drawn_as_one():
     cluster.run(0.27)
     assert fault_rows(cluster) == ["from here on, n1 is cut off from n2"]
     assert [wall.sides for wall in diagram_of(cluster).walls] == [(("n1",), ("n2",))]
+
+
+@pytest.mark.parametrize("one_way", [False, True])
+def test_only_a_partition_that_blocks_both_directions_is_drawn_as_a_wall(one_way):
+    cluster = Cluster(Stubborn, size=2)
+    cluster.run(0.1)
+    cluster.partition(["n1"], ["n2"], one_way=one_way)
+    cluster.run(0.2)
+    assert bool(diagram_of(cluster).walls) != one_way
