@@ -574,6 +574,7 @@ def test_an_election_in_a_learners_own_words_gets_a_winner_and_no_false_count():
             if self.id == "n1":
                 self.role = Role.CANDIDATE
                 await self.call("n2", Write("leader", 1), timeout=1.0)
+                self.support = 2
                 await self.sleep(0.1)
                 self.role = Role.LEADER
 
@@ -582,6 +583,10 @@ def test_an_election_in_a_learners_own_words_gets_a_winner_and_no_false_count():
             return msg
 
     cluster = Cluster(Elector, size=3)
+    cluster.run(0.19)
+    (tally,) = (element for element in last_elements(cluster) if element["kind"] == "tally")
+    assert tally["voters"] == []
+
     cluster.run(1.0)
     assert "not a majority" not in transcript(cluster.trace)
     assert "n1 becomes leader" in transcript(cluster.trace)
