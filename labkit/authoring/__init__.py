@@ -22,7 +22,7 @@ from labkit.authoring.model_checked import (
     model_check,
 )
 from labkit.authoring.parts import Adversary, Build, ModelCheckedPart, Part, Property
-from labkit.authoring.run_kinds import REPEATED_ATTACKS, attack_models, is_old, is_wide
+from labkit.authoring.run_kinds import REPEATED_ATTACKS, attack_models, is_long, is_old, is_wide
 from labkit.authoring.step_check import Repair, StepCheck
 from labkit.check import (
     Amount,
@@ -132,6 +132,7 @@ __all__ = [
     "id_list",
     "initial_state",
     "invariant",
+    "is_long",
     "is_old",
     "is_wide",
     "messages_in_flight",

@@ -29,6 +29,8 @@ class Assumptions:
         nodes: Follows the faults of nodes and disks.
         network: Follows the faults of links.
         clocks: Follows the faults of clocks.
+        durations: How long a fault may last. By default, a lab whose model leaves that open says
+            that a fault may outlast any timeout. Pass "" if another sentence sets a bound.
         workload: What the clients may do.
         requirements: When the guarantees must hold, and what the scenarios wait for.
         adversary: The parameters of the search, which a program should not rely on. A lab's text
@@ -45,6 +47,7 @@ class Assumptions:
     nodes: str = ""
     network: str = ""
     clocks: str = ""
+    durations: str | None = None
     workload: str = ""
     requirements: str = ""
     adversary: tuple[str, ...] = ()

@@ -20,13 +20,13 @@ from labkit.engine.trace.faults_in_force import FaultsInForce
 from labkit.explore.runs.experiment import Experiment, Plan, Run
 from labkit.explore.runs.runaway import PROPERTY as BOUNDED_WORK
 from labkit.explore.runs.schedule import Schedule
-from labkit.explore.scenarios.attack import MIN_LONG_FAULT
 from labkit.explore.searches.search import collecting_garbage
 
 # There are this many similar runs for one ordinary run, so they add a quarter to a search's time.
 SIMILAR_SHARE = 0.25
 # A search of a few runs gets twice as many similar ones, up to this number.
 FEW_RUNS = 12
+MIN_LONG_FAULT = 2.0  # virtual seconds, which outlast every usual timeout
 
 _STARVED = "it used up its steps, as even a correct program may under such a long fault"
 
@@ -182,10 +182,11 @@ def _is_starved(run: Run) -> bool:
 
 
 def _longest_fault(run: Run) -> float:
-    """Return the seconds for which the run's longest crash or partition has lasted."""
+    """Return the seconds for which the run's longest crash, partition or delay has lasted."""
     durations = [
         (run.trace.now if fault.end is None else fault.end.time) - fault.event.time
         for fault in FaultsInForce.of(run.trace).history
         if fault.event.kind in ("crash", "partition")
     ]
+    durations += [event.due - event.time for event in run.trace.select("retime") if event.due]
     return max(durations, default=0.0)
