@@ -20,6 +20,7 @@ from labkit.authoring import (
     Range,
     Scenario,
     Until,
+    key_value,
     nested_values,
     plain,
 )
@@ -106,8 +107,7 @@ class Administrator:
 
     def extra_hot_keys(self) -> list[str]:
         """Draw the further keys of a wide run, which are all in the hot shard."""
-        keys = (f"k{number}" for number in itertools.count(1))
-        hot_keys = (key for key in keys if shard_of(key) == self.hot)
+        hot_keys = (key for key in key_value.key_names() if shard_of(key) == self.hot)
         return list(itertools.islice(hot_keys, self.s.draw(extra_keys=EXTRA_KEYS)))
 
     def rebalance(self) -> None:
