@@ -124,16 +124,7 @@ class Mark:
             reasons.append(prefix + verdict.message)
         if verdict.status == NEEDS_REVIEW:
             reasons.append(REVIEW_ADVICE)
-        if verdict.score is not None and fails_by_exceptions(verdict):
-            reasons.append(
-                "no part passes, and the program raises an exception in most or all of them, so "
-                "one slip may have cost all its points. The feedback page shows the error"
-            )
-        if verdict.search_failed:
-            reasons.append(
-                "the adversary's points were awarded, but its search broke or reported a failure "
-                "that no strict run confirmed: see the notes on the feedback page"
-            )
+        reasons += self._doubts_about_score()
         # After a wrong --student, even full marks may be a classmate's.
         if self.submission is not None and self.submission.replaced:
             file = self.submission.source or self.submission.file
@@ -146,6 +137,27 @@ class Mark:
             reasons += verdict.notes[1:] if verdict.provisional else verdict.notes
         if others := self.submission.others:
             reasons.append(f"{self.submission.file} counts, and not {' or '.join(others)}")
+        return reasons
+
+    def _doubts_about_score(self) -> list[str]:
+        """Return the reasons why the score may be higher or lower than the program deserves."""
+        verdict = self.verdict
+        reasons = []
+        if verdict.score is not None and fails_by_exceptions(verdict):
+            reasons.append(
+                "no part passes, and the program raises an exception in most or all of them, so "
+                "one slip may have cost all its points. The feedback page shows the error"
+            )
+        if verdict.search_failed:
+            reasons.append(
+                "the adversary's points were awarded, but its search broke or reported a failure "
+                "that no strict run confirmed: see the notes on the feedback page"
+            )
+        if verdict.has_shared_state and self.is_unsafe:
+            reasons.append(
+                "the program keeps state outside its nodes, so the sandbox may give it another "
+                "mark than --unsafe. The feedback page names the variables"
+            )
         return reasons
 
 
