@@ -132,3 +132,19 @@ def test_the_feedback_counts_the_runs_that_were_judged(sandbox):
         plain, ruled, measured, _ = graded(program(), place).parts
         assert plain.message == ruled.message == "no violation in 4 runs"
         assert "on average over 2 runs" in measured.message
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(
+    ("option", "runs"),
+    [("seed=1", ""), ("seeds=2", ""), ("seed=7", "this run"), ("seeds=5", "3 of the 5 runs")],
+)
+def test_a_check_says_in_which_chosen_runs_it_has_not_judged_a_cost(option, runs):
+    with notebook() as session:
+        session.run(echo.GIVEN)
+        session.run(program(writes_if="n in (11, 21)"))
+        result = session.run(f"from labkit.course import check\ncheck('echo', {option})")
+    assert result.passed
+    for report in result._repr_mimebundle_().values():
+        assert report.count(f"The cost was not judged in {runs}") == (2 if runs else 0)
+        assert report.count("is judged only with the seeds 0 to 1") == (2 if runs else 0)
