@@ -194,7 +194,7 @@ def cite_traffic(messages: Iterable[Envelope], *, by_size: bool = False) -> list
     """
     messages_by_kind: dict[str, list[Envelope]] = defaultdict(list)
     for message in messages:
-        messages_by_kind[message.kind].append(message)
+        messages_by_kind[message.written_name].append(message)
     costs = {
         kind: sum(message.size for message in group) if by_size else len(group)
         for kind, group in messages_by_kind.items()

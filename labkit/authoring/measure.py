@@ -94,7 +94,9 @@ class Measure:
         result = self.of(trace)
         traffic = {}
         if isinstance(result, MessageCount) and result.per:
-            counts = Counter((message.kind, message.receiver) for message in result.messages)
+            counts = Counter(
+                (message.written_name, message.receiver) for message in result.messages
+            )
             traffic = {route: count / result.per for route, count in counts.items()}
         return Measurement(float(result), traffic)
 

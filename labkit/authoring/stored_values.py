@@ -152,7 +152,7 @@ def _cite_change(change: _Change, key: str) -> Evidence:
         action = f"changes {key} from {short_repr(change.old)} to {short_repr(change.new)}"
 
     if step.message is not None:
-        action = f"gets {step.message.kind}, and {action}"
+        action = f"gets {step.message.written_name}, and {action}"
     elif step.cause == "boot":
         action = f"{'restarts' if step.before else 'boots'}, and {action}"
     return cite(step, f"{step.node} {action} {change.place}", key=key)

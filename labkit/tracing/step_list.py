@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
+from labkit.engine.data.given_names import written_name
 from labkit.engine.data.kinds import (
     CAUSE_KINDS,
     CLIENT_KINDS,
@@ -22,7 +23,7 @@ from labkit.engine.trace.faults_in_force import FaultsInForce
 from labkit.engine.trace.state import Event
 from labkit.engine.trace.trace import Trace
 from labkit.tracing.recording import RecordedStep, Sent, StepKind
-from labkit.tracing.texts import class_name_of, text_of, timer_text
+from labkit.tracing.texts import text_of, timer_text
 
 # Enough for a broadcast in any cluster that can be drawn. An endless loop sends far more.
 MAX_SENT_PER_STEP = 100
@@ -220,7 +221,7 @@ class StepList:
             data=event.data,
             text=_text_of_sent(event.data, sent)
             if is_listed and self._has_texts
-            else class_name_of(event.data),
+            else written_name(event.data),
             receiver=str(event.peer),
             sender_step=step.number,
         )

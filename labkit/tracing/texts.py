@@ -121,13 +121,6 @@ def fingerprint_of(value: Any) -> Hashable | None:
     return tuple(parts)
 
 
-def class_name_of(message: Any) -> str:
-    """Return the shortest text for a message of a trace, which may hold it as a dict."""
-    return (
-        str(message.get("$", "a message")) if isinstance(message, dict) else type(message).__name__
-    )
-
-
 def timer_text(name: str, id: int | None) -> str:
     """Return the text for a timer. Its number tells it from others that call the same method."""
     return f"<Timer {name} #{id}>"

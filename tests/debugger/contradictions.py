@@ -4,10 +4,9 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator
 
-from labkit.check.runs.steps import kind_of
+from labkit.engine.data.given_names import written_name
 from labkit.engine.data.kinds import CAUSE_KINDS, CLIENT_KINDS
 from labkit.tracing import recording_of
-from labkit.tracing.texts import class_name_of
 
 TRIGGERS = {"boot": "start", "message": "deliver", "timer": "timer"}
 
@@ -74,7 +73,7 @@ class DiagramFacts:
         sender = self._step(arrow.start)
         return sender.node == event.peer and any(
             send.peer == arrow.receiver
-            and kind_of(send.data) == arrow.label
+            and written_name(send.data) == arrow.label
             and self.recording.step_at(send.seq) is sender
             for send in self.trace.select("send", node=sender.node)
         )
@@ -168,7 +167,7 @@ class TraceFacts:
     def _messages(self, document, sends):
         # A slow disk may hold messages back until after the recorded part of the run.
         for sent, event in zip(document.get("sent", []), sends, strict=False):
-            name = class_name_of(event.data)
+            name = written_name(event.data)
             if sent["receiver"] != event.peer or not sent["text"].startswith(name):
                 yield f"sends {sent}, but really {name} to {event.peer}"
             arrivals = [step for step, arrival in self.arrivals.items() if arrival.id == event.id]

@@ -26,6 +26,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from labkit.check.histories.operation import READS
+from labkit.engine.data.given_names import judged_name
 from labkit.engine.data.values import plain
 from labkit.errors import LabkitError
 from labkit.message import Error
@@ -107,7 +108,8 @@ def by_name(request: Any, reply: Any) -> dict[str, Any]:
 
 def refused(reply: Any) -> bool:
     """Return whether a reply is an `Error`, or has a class name such as `Refused`."""
-    return isinstance(reply, Error) or type(reply).__name__.startswith(("Fail", "Refuse", "Reject"))
+    name = judged_name(type(reply))
+    return isinstance(reply, Error) or name.startswith(("Fail", "Refuse", "Reject"))
 
 
 def history_event(

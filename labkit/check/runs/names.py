@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
 from labkit.check.runs.vocabulary import Vocabulary, cached_vocabulary, family, read_vocabulary
+from labkit.engine.data.given_names import judged_name
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.message import Message
@@ -42,7 +43,7 @@ class Name(NamedTuple):
     @property
     def text(self) -> str:
         """The name as a string."""
-        return self.value if isinstance(self.value, str) else self.value.__name__
+        return self.value if isinstance(self.value, str) else judged_name(self.value)
 
 
 def check_kind(kind: Any, user: str) -> None:
@@ -61,7 +62,7 @@ def is_of_kind(name: str, kind: Kind | None) -> bool:
     if isinstance(kind, str):
         return name == kind
     # Names are compared, because a trace may hold a message as a dict or in an outdated class.
-    return any(_without_prefix(name) == subclass.__name__ for subclass in family(kind))
+    return any(_without_prefix(name) == judged_name(subclass) for subclass in family(kind))
 
 
 def suggestion(name: str, known_names: Collection[str]) -> str:
@@ -156,7 +157,7 @@ def problem_with(name: Name, vocabulary: Vocabulary, hints: Collection[str] = ()
 def _is_in(vocabulary: Vocabulary, name: Name) -> bool:
     known_names = _names_of_sort(vocabulary, name.sort)
     if not isinstance(name.value, str):
-        return any(subclass.__name__ in known_names for subclass in family(name.value))
+        return any(judged_name(subclass) in known_names for subclass in family(name.value))
 
     *prefixes, last_word = name.value.split(".")
     if name.sort == "attribute" and last_word.startswith("_"):
@@ -213,7 +214,7 @@ def _read_names(trace: Trace, sort: Sort) -> set[str]:
         if sort == "field":
             names.update(message.__struct_fields__)
         else:
-            names.add(type(message).__name__)
+            names.add(judged_name(type(message)))
     return names
 
 

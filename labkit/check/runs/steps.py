@@ -16,6 +16,7 @@ import msgspec
 
 from labkit.check.runs.names import mention
 from labkit.engine.data.changes import Form, NodeState, apply, read
+from labkit.engine.data.given_names import judged_name, written_name
 from labkit.engine.data.kinds import (
     EFFECT_KINDS,
     MESSAGE_KINDS,
@@ -82,7 +83,8 @@ class Envelope(msgspec.Struct, eq=False):
     In a rule, it is an error if none of the program's messages has the field.
 
     Attributes:
-        kind: The name of the message's class.
+        kind: The name of the message's class. In a lab, a subclass of a given message has the
+            given name here.
         sender: The sender's id.
         receiver: The receiver's id.
         time: When the message was sent, in virtual seconds.
@@ -135,7 +137,7 @@ class Envelope(msgspec.Struct, eq=False):
 
     def __getitem__(self, name: str) -> Any:
         message = self.message
-        value = message.get(name) if type(message) is dict else getattr(message, name, None)
+        value = message.get(name) if isinstance(message, dict) else getattr(message, name, None)
         if value is None:
             mention("field", name)
         return plain(value) if self.form == "plain" else value
@@ -146,6 +148,11 @@ class Envelope(msgspec.Struct, eq=False):
     def contains(self, value: Any) -> bool:
         """Return whether a field, item or key of the message, at any depth, equals `value`."""
         return _contains(plain(self.message), plain(value))
+
+    @property
+    def written_name(self) -> str:
+        """The name of the message's class as the learner wrote it, for a sentence or a picture."""
+        return written_name(self.message)
 
     @property
     def fields(self) -> Fields:
@@ -282,9 +289,8 @@ class Call(msgspec.Struct, eq=False):
 
 
 def kind_of(message: Any) -> str:
-    """Return the class name of a message in a trace, where it may be an object or a dict."""
-    kind = type(message)
-    return message.get("$", "") if kind is dict else kind.__name__
+    """Return the judged name of a message in a trace, where it may be an object or a dict."""
+    return message.get("$", "") if isinstance(message, dict) else judged_name(type(message))
 
 
 def message_fields(message: Any, form: Form) -> Fields:

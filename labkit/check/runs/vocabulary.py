@@ -16,6 +16,7 @@ from functools import lru_cache, partial
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, get_args
 
+from labkit.engine.data.given_names import judged_name
 from labkit.engine.data.handlers import handled
 from labkit.message import Error, Message, Signed
 
@@ -60,7 +61,7 @@ def read_vocabulary(programs: tuple[type, ...]) -> Vocabulary:
 
     for program in programs:
         for kind in handled(program):
-            vocabulary.requests |= {subclass.__name__ for subclass in family(kind)}
+            vocabulary.requests |= {judged_name(subclass) for subclass in family(kind)}
         for code in _methods_code(program):
             vocabulary.own_names |= _assigned_attributes(code)
             vocabulary.own_names |= vocabulary.messages.intersection(code.co_names)
@@ -126,7 +127,7 @@ class _Reader:
 
     def _visit_class(self, cls: type) -> Iterator[Any]:
         if issubclass(cls, Message):
-            self.vocabulary.messages.add(cls.__name__)
+            self.vocabulary.messages.add(judged_name(cls))
             self.vocabulary.fields.update(cls.__struct_fields__)
             if cls not in (Message, Signed, Error):
                 yield from cls.__subclasses__()

@@ -18,6 +18,7 @@ from typing import Any, NoReturn
 import msgspec
 
 from labkit.engine.data import records, values
+from labkit.engine.data.given_names import judged_name
 from labkit.engine.data.values import SCALARS
 
 Copier = Callable[[Any], Any]
@@ -203,7 +204,7 @@ def _ready_types(hint: Any) -> frozenset[object]:
 
 def _stands_for(kind: type, declared: Any) -> bool:
     """Return whether a class has the name and fields of another, as the referee's mirrors do."""
-    if not isinstance(declared, type) or kind.__name__ != declared.__name__:
+    if not isinstance(declared, type) or judged_name(kind) != judged_name(declared):
         return False
     return records.field_names(kind) == records.field_names(declared)
 

@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import asdict
 
+from labkit.engine.data.given_names import judged_name, set_judged_name
 from labkit.message import Message
 
 
@@ -27,6 +28,7 @@ def kind_for(kind: type, part: str) -> type:
         prefixed_kind = msgspec.defstruct(
             name, [], bases=(kind,), frozen=True, gc=False, module=kind.__module__, tag=name
         )
+        set_judged_name(prefixed_kind, f"{part}.{judged_name(kind)}")
         _prefixed_kinds[kind, part] = prefixed_kind
         _origins[prefixed_kind] = MessageOrigin(kind, part)
     return prefixed_kind
@@ -35,16 +37,6 @@ def kind_for(kind: type, part: str) -> type:
 def origin(kind: type) -> MessageOrigin | None:
     """Reverse `kind_for`. Return None for a message class that is not addressed to a part."""
     return _origins.get(kind)
-
-
-def declared_name(kind: type) -> str:
-    """Return a message class's name in the source code, prefixed with its part if it has one.
-
-    This differs from `__name__` only in a lab: see `labkit.engine.data.given_names`.
-    """
-    if message_origin := _origins.get(kind):
-        return f"{message_origin.part}.{declared_name(message_origin.kind)}"
-    return kind.__qualname__.rpartition(".")[2]
 
 
 def to_part(message: Any, part: str) -> Any:

@@ -10,6 +10,7 @@ from collections import defaultdict
 from itertools import islice
 
 from labkit.engine.data.envelope import Envelope
+from labkit.engine.data.given_names import judged_name
 
 
 class Archive:
@@ -32,7 +33,7 @@ class Archive:
         matches = (
             envelope
             for envelope in reversed(self._arrivals[receiver].values())
-            if envelope.sender == sender and kind in (None, type(envelope.message).__name__)
+            if envelope.sender == sender and kind in (None, judged_name(type(envelope.message)))
         )
         return next(islice(matches, number - 1, None), None)
 

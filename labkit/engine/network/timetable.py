@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labkit.engine.data.envelope import Envelope
+from labkit.engine.data.given_names import judged_name
 from labkit.engine.network.latency import check
 from labkit.errors import LabkitError
 
@@ -169,7 +170,7 @@ class TimetableScheduler:
         message = envelope.message
         now = network.now
 
-        channel = (src, to, type(message).__name__)
+        channel = (src, to, judged_name(type(message)))
         self._sent_counts[channel] += 1
         message_key = (*channel, self._sent_counts[channel])
         delays = self._delays.get(message_key, self._default_delays)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import structs
 
+from labkit.engine.data.given_names import written_name
 from labkit.engine.data.kinds import DROP_REASONS, EVENTS, WAIT_REASONS
 from labkit.engine.data.shortening import shorten
 from labkit.engine.data.values import in_order, without_addresses
@@ -205,7 +206,7 @@ def _is_message(value: Any) -> bool:
 def _name_and_fields(message: Any) -> tuple[str, dict[str, Any]]:
     if isinstance(message, Message):
         return type(message).__name__, structs.asdict(message)
-    return message["$"], {field: item for field, item in message.items() if field != "$"}
+    return written_name(message), {field: item for field, item in message.items() if field != "$"}
 
 
 def _as_source(value: Any) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from labkit.check import Envelope, Evidence, Past, Rule, Violation, cite, first_violation
+from labkit.check.runs.steps import kind_of
 from labkit.cluster import Cluster
 from labkit.engine.data.tracebacks import definition_of, enclosing_loops, label_of, stack_in
 from labkit.engine.trace.descriptions import describe
@@ -144,9 +145,7 @@ def _describe_timer(cluster: Cluster, node: str, name: str) -> str:
 
 def _message_storm(trace: Trace) -> Violation:
     """Blame the class of message that one node has sent most often."""
-    send_counts = Counter(
-        (str(event.node), type(event.data).__name__) for event in trace.select("send")
-    )
+    send_counts = Counter((str(event.node), kind_of(event.data)) for event in trace.select("send"))
     if not send_counts:
         message = "the cluster runs endlessly without sending any messages"
         last_event = trace[len(trace) - 1]
@@ -159,9 +158,7 @@ def _message_storm(trace: Trace) -> Violation:
         )
 
     (node, kind), send_count = send_counts.most_common(1)[0]
-    sends = [
-        event for event in trace.select("send", node=node) if type(event.data).__name__ == kind
-    ]
+    sends = [event for event in trace.select("send", node=node) if kind_of(event.data) == kind]
     event = sends[:STORM_THRESHOLD][-1]
     message = f"{node} sent {send_count:,} {kind} messages within {trace.now:.2f} s"
     shown_sends = sends[:STORM_THRESHOLD]

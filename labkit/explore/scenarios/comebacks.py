@@ -14,6 +14,7 @@ from itertools import pairwise, product
 from typing import NamedTuple
 
 from labkit.check import Envelope
+from labkit.engine.data.given_names import judged_name
 from labkit.explore.scenarios.chains import INSTANT
 from labkit.explore.scenarios.nemeses import Crashes, Delays, Duplicates, Partitions
 from labkit.explore.scenarios.scenario import Activity, Scenario, Until
@@ -228,7 +229,7 @@ def _redeliver_first_messages(s: Scenario, node: str, senders: set[str]) -> None
     archive = s.cluster.network.archive
     assert archive is not None
     counts = Counter(
-        (envelope.sender, type(envelope.message).__name__)
+        (envelope.sender, judged_name(type(envelope.message)))
         for envelope in reversed(archive.messages_to(node))
         if envelope.sender in senders
     )

@@ -9,7 +9,6 @@ import msgspec
 
 from labkit.cluster import Cluster
 from labkit.engine.data.handlers import handled
-from labkit.engine.data.part_messages import declared_name
 from labkit.errors import LabkitError
 from labkit.message import Message
 
@@ -58,7 +57,7 @@ def request(cluster: Cluster, name: str, /, **fields: Any) -> Message:
 def _message_classes(program: type, name: str) -> Iterator[type[Message]]:
     """Yield the message classes called `name` that a node class handles or has as globals."""
     for cls in handled(program):
-        if declared_name(cls) == name:
+        if cls.__name__ == name:
             yield cls
     for base in program.__mro__:
         for method in vars(base).values():

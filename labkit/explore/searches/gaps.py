@@ -14,6 +14,7 @@ from labkit.check.runs.inferred_evidence import ReadWatcher
 from labkit.check.runs.names import suggestion
 from labkit.check.runs.rules import Rule
 from labkit.check.runs.vocabulary import cached_vocabulary, family
+from labkit.engine.data.given_names import judged_name
 from labkit.engine.data.handlers import handled
 from labkit.explore.runs.experiment import Experiment, Plan
 from labkit.explore.runs.properties import Invariant, Property, is_of_clients, name_of
@@ -221,6 +222,8 @@ def _idle_handlers(experiment: Experiment, coverage: Coverage) -> list[str]:
         for node, program in experiment.make(seed).programs.items():
             for kind, method in handled(program).items():
                 name = f"{program.__name__}.{method}"
-                has_arrived = any((node, sub.__name__) in coverage.received for sub in family(kind))
+                has_arrived = any(
+                    (node, judged_name(sub)) in coverage.received for sub in family(kind)
+                )
                 has_run[name] = has_run.get(name, False) or has_arrived
     return sorted(name for name in has_run if not has_run[name])

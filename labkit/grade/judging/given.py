@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from labkit.cluster import Cluster
+from labkit.engine.data.given_names import judged_name
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.sending import another, as_declared, is_flat
 from labkit.engine.network.network import Machine
@@ -106,7 +107,7 @@ def _as_given_class(message: Any, namespace: dict[str, Any]) -> Any:
     Raises:
         msgspec.ValidationError: The message's fields do not fit that class.
     """
-    part, _, class_name = type(message).__name__.rpartition(".")
+    part, _, class_name = judged_name(type(message)).rpartition(".")
     given_class: Any = namespace.get(class_name)
     if not (isinstance(given_class, type) and issubclass(given_class, Message)):
         return another(message)  # The student added this message. The trace keeps the original.

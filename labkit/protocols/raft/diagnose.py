@@ -41,7 +41,7 @@ SPLIT_VOTES = "split-votes"  # the only diagnosis of `no_leader` that can be mer
 def _cause_of(step: Step) -> str:
     """Name the message or the timer that caused a step."""
     if step.message:
-        return f"{step.message.kind} from {step.message.sender}"
+        return f"{step.message.written_name} from {step.message.sender}"
     return f"its timer {step.timer}".strip()
 
 

@@ -9,6 +9,7 @@ from heapq import heappop, heappush
 from typing import Any
 
 from labkit.check.runs.steps import Envelope, Step, StepReader
+from labkit.engine.data.given_names import written_name
 from labkit.engine.data.kinds import EVENTS, TRANSIT_KINDS, EventKind
 from labkit.engine.trace.trace import Event, Trace
 from labkit.view.director.caption import NarratedKind, NarratedStep, RunState, SendRecord
@@ -82,7 +83,7 @@ class Losses:
         if time == flight.time and flight.due:
             # The player draws a message that is dropped when it is sent for half of its way.
             seen_at = (time + flight.due) / 2
-        key = (flight.sender, reason, time, flight.name)
+        key = (flight.sender, reason, time, written_name(flight.data))
         self._groups.setdefault(key, []).append((seen_at, flight))
         heappush(self._pending_losses, (seen_at, flight.id, key))
 
@@ -347,7 +348,7 @@ def _was_sent_earlier(envelope: Envelope) -> bool:
 def _type_of(envelope: Envelope) -> Any:
     """Return a message's class, or its name if the trace holds the message as a dict."""
     message = envelope.message
-    return message.get("$") if isinstance(message, dict) else type(message)
+    return written_name(message) if isinstance(message, dict) else type(message)
 
 
 def _as_sent(envelope: Envelope) -> Any:

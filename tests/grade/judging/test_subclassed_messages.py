@@ -1,21 +1,30 @@
-"""A subclass of a given message goes by the given name, in the notebook and in the grader."""
+"""A subclass of a given message is judged by the given name, and shown with its own."""
+
+from typing import Any
 
 import pytest
 
 from labkit import Cluster
 from labkit.authoring import Past, Rule, Violation, exercise
+from labkit.catalog import current_course
 from labkit.course.program.answer import run_program
 from labkit.course.program.assembly import Program
+from labkit.engine.data.given_names import judged_name
+from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.values import plain
+from labkit.engine.faults.message_faults import in_flight
 from labkit.engine.trace import trace as traces
 from labkit.explore.scenarios.requests import request
 from labkit.grade.confined import wire
 from labkit.grade.judging import remote_cluster
+from labkit.grade.results.anonymous import anonymous_run
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
+from labkit.view.director.stories import transcript
+from tests.grade import echo
 from tests.grade.echo import GIVEN
 
-# `Left` and `Right` have the same fields, so only their declared names tell them apart.
+# `Left` and `Right` have the same fields, so only their written names tell them apart.
 SUBCLASSES = """
 class Left(Forward): pass
 class Right(Forward): pass
@@ -87,7 +96,18 @@ def ask(cluster: Cluster) -> Past:
 def test_a_subclass_has_the_given_name_unless_a_node_tells_them_apart(
     definitions: str, name: str
 ) -> None:
-    assert run_program(program_of(definitions)).live_globals["Mine"].__name__ == name
+    mine = run_program(program_of(definitions)).live_globals["Mine"]
+    assert (mine.__name__, judged_name(mine)) == ("Mine", name)
+
+
+def test_a_subclass_in_the_body_of_a_class_has_the_given_name() -> None:
+    program = program_of("class Replies:\n    class Mine(Answer): pass")
+    assert judged_name(run_program(program).live_globals["Replies"].Mine) == "Answer"
+
+
+def test_a_subclass_has_both_names_between_parts() -> None:
+    kind = kind_for(run_program(program_of(SUBCLASSES)).live_globals["Left"], "log")
+    assert (kind.__name__, judged_name(kind)) == ("log.Left", "log.Forward")
 
 
 def test_triggers_queries_and_comparisons_accept_a_subclass() -> None:
@@ -106,6 +126,47 @@ def test_a_fault_that_names_a_message_hits_its_subclasses() -> None:
     cluster = notebook_cluster()
     cluster.link("n1", "n2", withhold=[{"$": "Forward"}])
     assert ask(cluster).state["n2"]["seen"] == []
+
+
+def test_faults_count_the_subclasses_of_a_message_together() -> None:
+    cluster = notebook_cluster()
+    cluster.client("c1").invoke("n1", request(cluster, "Ask", n=1))
+    cluster.run(until=lambda *_: len(in_flight(cluster.network)) > 1, limit=1.0)
+    cluster.drop("n1", "n2", "Forward", 2)
+    cluster.run(1.0)
+    assert cluster.nodes["n2"].seen == ["left"]
+
+
+def sent_names(document: dict[str, Any]) -> list[str]:
+    events = zip(document["events"]["kind"], document["events"]["data"], strict=True)
+    return [data["$"] for kind, data in events if kind == "send"]
+
+
+def test_a_picture_has_the_written_names_and_its_trace_is_judged_as_before() -> None:
+    cluster = notebook_cluster()
+    ask(cluster)
+    document = cluster.trace.document()
+    assert sent_names(document) == ["Ask", "Left", "Right", "Tock", "Louder"]
+
+    reread = traces.Trace.from_document(document)
+    assert reread.document() == document
+    assert reread.digest() == cluster.trace.digest()
+    assert len(Past.of(reread).sent(kind="Forward")) == 2
+    for run in (cluster.trace, document):
+        assert "n2 receives Left from n1" in transcript(run)
+
+
+@pytest.mark.usefixtures("echo_course", "slow")
+def test_a_failure_shows_the_written_names_except_on_the_projector() -> None:
+    solution = echo.wrong("True").replace("Answer(", "Zebra(")
+    example = echo.checked(f"class Zebra(Answer): pass\n{solution}").counterexample
+    assert "Zebra" in [arrow["label"] for arrow in example.picture["debugger"]["diagram"]["arrows"]]
+    assert "Zebra" in sent_names(example.picture)
+
+    course = current_course()
+    anonymous = anonymous_run(example, course, course.lab("echo"), identities=[]).document
+    assert "Answer" in sent_names(anonymous)
+    assert "Zebra" not in str(anonymous)
 
 
 def test_old_events_keep_the_given_name(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -128,6 +189,7 @@ def test_the_sandbox_and_the_notebook_make_the_same_trace() -> None:
         past = ask(remote)
     assert sorted(past.state["n2"]["seen"]) == ["left", "right"]
     assert remote.trace.digest() == local.trace.digest()
+    assert sent_names(remote.trace.document()) == sent_names(local.trace.document())
 
 
 def test_a_false_claim_to_a_name_equals_sending_a_message_of_that_name() -> None:
