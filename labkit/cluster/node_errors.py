@@ -1,4 +1,4 @@
-"""How the exception that crashed a node reaches the code that ran the cluster."""
+"""How the exception of a node reaches the code that ran the cluster."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from labkit.engine.data.direct_calls import is_direct
 from labkit.engine.data.tracebacks import is_from_gap
+from labkit.engine.trace.hidden_exceptions import HiddenExceptions
 from labkit.errors import NodeError
 
 
@@ -30,14 +31,18 @@ class NodeErrors:
     call, or if the program has a gap that is still to be filled in, so that a notebook runs to its
     end before the learner has begun.
 
+    An exception that asyncio has hidden is printed as a warning, once.
+
     Attributes:
         is_enabled: Whether exceptions are reported at all.
         latest_time: The virtual time of the latest exception, whether or not it was reported.
     """
 
-    def __init__(self, is_enabled: bool):
+    def __init__(self, hidden_exceptions: HiddenExceptions, is_enabled: bool):
         self.is_enabled = is_enabled
         self.latest_time = -math.inf
+        self._hidden_exceptions = hidden_exceptions
+        self._printed_warnings: set[str] = set()
         self._depth = 0
         self._failures: list[_Failure] = []
 
@@ -54,7 +59,11 @@ class NodeErrors:
     def __exit__(self, error_type: Any, error: BaseException | None, traceback: Any) -> None:
         __tracebackhide__ = True  # pytest leaves this frame out.
         self._depth -= 1
-        if self._depth > 0 or not self._failures:
+        if self._depth > 0:
+            return
+        if self.is_enabled:
+            self._warn_of_hidden_exceptions()
+        if not self._failures:
             return
         failures = self._failures
         self._failures = []
@@ -72,6 +81,12 @@ class NodeErrors:
         if error is not None:
             node_error.add_note(f"The call then ended with {error_type.__name__}: {error}")
         raise node_error from None
+
+    def _warn_of_hidden_exceptions(self) -> None:
+        for warning in self._hidden_exceptions.warnings():
+            if warning not in self._printed_warnings:
+                self._printed_warnings.add(warning)
+                print(f"Warning: {warning}", file=sys.stderr)
 
 
 def _close_unawaited_coroutines(error: BaseException) -> None:

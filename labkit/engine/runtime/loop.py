@@ -42,6 +42,7 @@ from labkit.errors import BudgetExceeded, LabkitError
 
 if TYPE_CHECKING:
     from labkit.engine.runtime.process import Process
+    from labkit.engine.runtime.task_failures import TaskFailure, TaskFailures
     from labkit.engine.runtime.tasks import Tasks
 
 # Budgets are checked only between batches of this many steps, which keeps the inner loop short.
@@ -115,6 +116,12 @@ class Task(_DeterministicHash, asyncio.Task):
     """An asyncio task whose hash is the same in every run."""
 
     awaited_when_disarmed: object = None  # see `Tasks.disarm`
+    failure: TaskFailure | None = None  # see `Tasks.failures`
+
+    def exception(self) -> BaseException | None:
+        if self.failure is not None:
+            self.failure.note_request(caller=_getframe(1))
+        return super().exception()
 
 
 class Future(_DeterministicHash, asyncio.Future):
@@ -179,6 +186,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         task_owners: The tasks of each process that has started any, until they are abandoned.
         is_simulated: False if the nodes run on a real network, with real clocks and randomness.
         tidy_up: Called between batches of steps. The cluster compacts its trace here.
+        on_task_failures: Called with the `Tasks.failures` of a process, when its first task fails.
         surroundings: Returns a further context for `prepared`. A notebook's cluster has one.
         steps_taken: The number of steps so far.
         step_cpu_limit: The seconds of CPU time after which the watchdog interrupts a step.
@@ -196,6 +204,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self.task_owners: set[Tasks] = set()
         self.is_simulated = True
         self.tidy_up: Callable[[], None] = lambda: None
+        self.on_task_failures: Callable[[TaskFailures], None] = lambda failures: None
         self.surroundings: Callable[[], AbstractContextManager[None]] = nullcontext
         self.steps_taken = 0
         self.step_cpu_limit = STEP_CPU_LIMIT

@@ -168,7 +168,9 @@ def _method(experiment: Experiment, search: Search, coverage: Coverage) -> tuple
 
 
 def _remarks(experiment: Experiment, search: Search, coverage: Coverage) -> tuple[str, ...]:
-    remarks = describe_unused_code(experiment, coverage) if search.failed is None else []
+    remarks = []
+    if search.failed is None:  # A counterexample has its own warnings.
+        remarks += [*search.warnings, *describe_unused_code(experiment, coverage)]
     if search.failed is None and search.undecided:
         remarks.insert(0, f"The first undecided run: {search.undecided[0]}.")
     if search.failed is not None and search.failed.ended == ENDLESS:

@@ -53,6 +53,7 @@ class RunSummary:
         violation: As in `Run`.
         ended: As in `Run`.
         undecided: As in `Run`.
+        warnings: The descriptions of the exceptions that asyncio has hidden in it.
     """
 
     seed: int
@@ -60,11 +61,19 @@ class RunSummary:
     violation: Violation | None
     ended: str
     undecided: str
+    warnings: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, run: Run) -> RunSummary:
         """Summarize a run."""
-        return cls(run.plan.seed, len(run.trace), run.violation, run.ended, run.undecided)
+        return cls(
+            seed=run.plan.seed,
+            events=len(run.trace),
+            violation=run.violation,
+            ended=run.ended,
+            undecided=run.undecided,
+            warnings=tuple(run.trace.hidden_exceptions.warnings()),
+        )
 
 
 @dataclass
@@ -79,6 +88,7 @@ class Search:
         failed: The run that violated a rule, if one did.
         events: The number of events in all runs.
         ended: How many workloads ended early, by cause.
+        warnings: The `RunSummary.warnings` of the first run that has any, and violates no rule.
     """
 
     max_runs: int
@@ -88,6 +98,7 @@ class Search:
     failed: RunSummary | None = None
     events: int = 0
     ended: Counter[str] = field(default_factory=Counter)
+    warnings: tuple[str, ...] = ()
 
     @property
     def runs(self) -> int:
@@ -113,6 +124,7 @@ class Search:
         if run.violation is not None:
             self.failed = run
             return
+        self.warnings = self.warnings or run.warnings
         if run.ended:
             self.ended[run.ended] += 1
         if run.undecided:
