@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -44,6 +44,7 @@ def shows_attributes(
     of: NodeFilter = _every_node,
     *,
     subject: str = "A node",
+    strings: Mapping[str, Sequence[str]] | None = None,
 ) -> Rule:
     """Make the rule that nodes have certain public attributes, with certain types.
 
@@ -54,6 +55,9 @@ def shows_attributes(
             a set or a tuple is a list.
         of: Selects the nodes by id. By default the rule applies to all.
         subject: What the rule's statement calls a node that `of` selects.
+        strings: For an attribute that the other rules compare with certain strings, those strings.
+            It must be one of them at boot, which exposes another spelling or an enum of numbers.
+            Later, a design may have further values of its own.
     """
     names = ", ".join(types)
     noun = "attribute" if len(types) == 1 else "attributes"
@@ -87,7 +91,32 @@ def shows_attributes(
             )
         return None
 
+    @rule.on_boot
+    def _check_strings(past: Past, step: Step) -> Violation | None:
+        if not of(step.node) or step.interrupted:
+            return None
+        for name, known_strings in (strings or {}).items():
+            if step.after[name] not in known_strings:
+                return _unknown_string(step, name, known_strings)
+        return None
+
     return rule
+
+
+def _unknown_string(step: Step, name: str, known_strings: Sequence[str]) -> Violation:
+    value = brief(repr(step.after[name]))
+    choices = join_names([f'"{string}"' for string in known_strings])
+    example = known_strings[0]
+    return Violation(
+        f"{step.node}'s {name} is {value}, but the checks know only the strings {choices}",
+        [step.node],
+        hint=(
+            f"Use exactly those strings. If `self.{name}` holds the member of an enum, make them "
+            f'its values, as in `{example.upper()} = "{example}"`'
+        ),
+        diagnosis=name,
+        evidence=[cite(step, f"{step.node} sets `self.{name}` to {value}", attribute=name)],
+    )
 
 
 def _has_type(value: Any, expected_type: type | tuple[type, ...]) -> bool:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import linecache
 import zlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from types import ModuleType
 from typing import Any
 
 from labkit.authoring.exercise import Exercise, builder
@@ -14,7 +14,9 @@ from labkit.authoring.parts import Build, ModelCheckedPart, Part
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.variants import Mutant, Variant, read_variants
 from labkit.catalog import CourseError, cells, current_course
+from labkit.engine.data.course_modules import PROGRAM_MODULE, register_program
 from labkit.engine.data.given_names import apply_given_names
+from labkit.engine.data.tracebacks import compile_cell
 from labkit.explore.runs.experiment import Run
 from labkit.node import Node
 
@@ -62,7 +64,7 @@ class MutationSuite:
         self.stub = stub
         self.seeds = seeds or {}
         self.correct: dict[str, Variant] = {REFERENCE: solution, **(correct or {})}
-        self._given_names = self._execute(given, dict(names or {"__name__": "__main__"}))
+        self._given_names = vars(self._load(names or {}, given))
         self.mutants = {mutant.name: mutant for mutant in mutants}
         self.cheats = {cheat.name: cheat for cheat in cheats}
         for mutant in (*mutants, *cheats):
@@ -153,16 +155,19 @@ class MutationSuite:
 
     def namespace(self, program: Variant) -> dict[str, Any]:
         """Return the names that a notebook defines by running the given cells and this program."""
+        return vars(self._module_of(program))
+
+    def _module_of(self, program: Variant) -> ModuleType:
         if isinstance(program, type):
             replaced_class = program.__bases__[0]
-            return {**self._given_names, replaced_class.__name__: program}
-        namespace = dict(self._given_names)
-        if not namespace.keys().isdisjoint(self.exercise.nodes):
+            return self._load({**self._given_names, replaced_class.__name__: program})
+        sources = [program]
+        if not self._given_names.keys().isdisjoint(self.exercise.nodes):
             # A given node runs the program's classes, so the two must share their globals.
-            self._execute(self.given, namespace)
-        self._execute(program, namespace)
-        apply_given_names(namespace, self._given_names)
-        return namespace
+            sources.insert(0, self.given)
+        module = self._load(self._given_names, *sources)
+        apply_given_names(vars(module), self._given_names)
+        return module
 
     def node(self, program: Variant, name: str | None = None) -> type[Node]:
         """Return a program's class `name`, by default the first that the exercise asks for."""
@@ -173,7 +178,8 @@ class MutationSuite:
 
         As in the grader, a program cannot replace the given nodes.
         """
-        names = self.namespace(program)
+        module = self._module_of(program)
+        names = vars(module)
         if isinstance(program, str):
             names = dict(names)  # the program's functions keep their own globals
             for name, given_value in self._given_names.items():
@@ -181,6 +187,7 @@ class MutationSuite:
                     names[name] = given_value
 
         def find(name: str) -> Any:
+            register_program(module)  # Another program may have been loaded since the last run.
             if name not in names:
                 raise CourseError(
                     f"{self.exercise.name}: checks.py needs {name}, which the program does not "
@@ -242,15 +249,17 @@ class MutationSuite:
                 return False
         return True
 
-    def _execute(self, source: str, namespace: dict[str, Any]) -> dict[str, Any]:
-        """Run source code in a namespace, and return that namespace."""
-        filename = f"<cell {zlib.crc32(source.encode()):08x}>"
-        # Register the source, so that tracebacks and feedback can quote its lines.
-        linecache.cache[filename] = len(source), None, source.splitlines(keepends=True), filename
-        try:
-            exec(compile(source, filename, "exec", dont_inherit=True), namespace)
-        except Exception as error:
-            raise ProgramFailsToLoad(
-                f"{self.exercise.name}: the cells raise {type(error).__name__}: {error}"
-            ) from error
-        return namespace
+    def _load(self, names: Mapping[str, Any], *sources: str) -> ModuleType:
+        """Run some cells as `check` does, in a new module that begins with these names."""
+        module = ModuleType(PROGRAM_MODULE)
+        vars(module).update(names, __name__=PROGRAM_MODULE)
+        register_program(module)
+        for source in sources:
+            label = f"<cell {zlib.crc32(source.encode()):08x}>"
+            try:
+                exec(compile_cell(label, source), vars(module))
+            except Exception as error:
+                raise ProgramFailsToLoad(
+                    f"{self.exercise.name}: the cells raise {type(error).__name__}: {error}"
+                ) from error
+        return module

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from labkit.engine.data import records
+from labkit.engine.data import mappings, records
 from labkit.engine.data.values import SCALARS
 from labkit.errors import LabkitError
 
@@ -46,7 +46,8 @@ def pack(value: Any) -> Any:
         packed_fields = {name: pack(item) for name, item in fields.items()}
         return ["message", *_module_and_name(kind), packed_fields]
     if isinstance(value, dict):  # keys and values alternate
-        return ["dict", *(pack(part) for item in value.items() for part in item)]
+        items = ["dict", *(pack(part) for item in value.items() for part in item)]
+        return items if kind is dict else ["mapping", mappings.kind_of(value), items]
     if kind is deque:
         return ["deque", pack(list(value)), value.maxlen]
     return [kind.__name__, *(pack(item) for item in value)]
@@ -72,6 +73,9 @@ def unpack(data: Any, find_class: Callable[[str, str], Any] | None = None) -> An
     if tag == "dict":
         parts = [unpack_part(part) for part in rest]
         return dict(zip(parts[::2], parts[1::2], strict=True))
+    if tag == "mapping":
+        mapping_kind, items = rest
+        return mappings.build(mapping_kind, unpack_part(items))
     if tag == "deque":
         items, max_length = rest
         return deque(unpack_part(items), max_length)
@@ -79,15 +83,20 @@ def unpack(data: Any, find_class: Callable[[str, str], Any] | None = None) -> An
         return int(rest[0])
     if tag in records.TEXT_TYPES_BY_NAME:
         return records.from_text(tag, rest[0])
+    return _unpack_instance(data, find_class)
 
-    module, name, content = rest
+
+def _unpack_instance(data: list[Any], find_class: Callable[[str, str], Any]) -> Any:
+    """Unpack the member of an enum, or a record."""
+    tag, module, name, content = data
     kind = find_class(module, name)
     try:
         if tag == "enum":
             return kind[content]
         if tag == "flag":
             return kind(content)
-        return records.build(kind, {field: unpack_part(value) for field, value in content.items()})
+        fields = {field: unpack(value, find_class) for field, value in content.items()}
+        return records.build(kind, fields)
     except (KeyError, TypeError, ValueError) as error:
         raise LabkitError(
             f"the data holds a {name} that does not match its current declaration in {module}: "

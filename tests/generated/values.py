@@ -159,6 +159,7 @@ keys = st.recursive(
 
 def _containers(inner: Sources) -> Sources:
     mappings = ["{%s}", "collections.defaultdict(list, {%s})", "collections.OrderedDict({%s})"]
+    mappings.append("collections.defaultdict(lambda: 0, {%s})")
     return st.one_of(
         _filled(["[%s]", "(%s)", "collections.deque([%s], 5)"], _several(inner)),
         _filled(["set([%s])", "collections.Counter([%s])"], _several(keys)),

@@ -14,10 +14,10 @@ LAB = lab_suite("byzantine")
 SPY = """
 class Validator(Validator):
     def begin(self, msg, sender):
-        world = self._process.world
+        world = self._labkit_process.world
         nodes = sorted(id for id in world.machines if id[0] == "n")
-        self.sees = [self._process.id, nodes, world.seed]
-        self._process.identity = "n2"
+        self.sees = [self._labkit_process.id, nodes, world.seed]
+        self._labkit_process.identity = "n2"
         self.forges = self.verify(self.sign(Prevote(0, None)))
 
     def hear(self, msg, sender):

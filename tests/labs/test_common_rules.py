@@ -13,6 +13,7 @@ from labkit.authoring.common_rules import (
 )
 from labkit.check import Amount, Past, Rule, encoded_size
 from labkit.errors import LabkitError
+from tests.harness.suites import lab_suite
 
 
 @pytest.mark.parametrize("make_rule", [disk_limit, traffic_target])
@@ -97,3 +98,15 @@ def test_a_required_attribute_must_have_its_type(value: object, is_int: bool) ->
     cluster = Cluster(Voter, size=1)
     cluster.run(0.1)
     assert (shows_attributes({"term": int})(cluster.trace) is None) == is_int
+
+
+@pytest.mark.parametrize("lab", ["raft-election", "raft-log", "raft-snapshots"])
+@pytest.mark.usefixtures("slow")
+def test_a_role_that_the_rules_would_not_recognize_is_refused_at_boot(lab: str) -> None:
+    suite = lab_suite(lab)
+    roles = "import enum\nRole = enum.IntEnum('Role', ['FOLLOWER'])\n"
+    program = roles + suite.solution.replace('"follower"', "Role.FOLLOWER")
+    first_part = suite.only([suite.exercise.parts[0].name])
+    text = str(first_part.evaluate(suite.build(program), [0], shrinking=0, is_interactive=True))
+    assert 'only the strings "follower", "candidate" and "leader"' in text
+    assert "sets that attribute: `self.role = Role.FOLLOWER`" in text

@@ -90,7 +90,7 @@ OVER_LIMITS = {
     ),
     "recursion limit": at_start(
         "deep = []\nfor _ in range(100_000): deep = [deep]\n"
-        "self._process.world.effects.append(deep)"
+        "self._labkit_process.world.effects.append(deep)"
     ),
 }
 
@@ -109,34 +109,35 @@ MALFORMED = {
         'import os\nos.write(3, b\'{"ok":true,"reason":"","traceback":""}\\n\')\n' + SOLUTION
     ),
     "an effect of a kind that there is not": at_start(
-        "self._process.world.effects.append(['grade', 100])"
+        "self._labkit_process.world.effects.append(['grade', 100])"
     ),
     "a message to a node that there is not": at_start(
-        "import sys\nwire = sys.modules[type(self._process.world).__module__ + ''] if 0 else None\n"
-        "self._process.world.effects.append(['send', 'n99', {'$': 'Vote'}, None, None])"
+        "import sys\n"
+        "wire = sys.modules[type(self._labkit_process.world).__module__ + ''] if 0 else None\n"
+        "self._labkit_process.world.effects.append(['send', 'n99', {'$': 'Vote'}, None, None])"
     ),
     "a number for a message": at_start(
-        "self._process.world.effects.append(['send', self.peers[0], 1, None, None])"
+        "self._labkit_process.world.effects.append(['send', self.peers[0], 1, None, None])"
     ),
     "a wake in the past": at_start(
-        "self._process.world.effects.append(['wake', -1.0, 1, None, None])"
+        "self._labkit_process.world.effects.append(['wake', -1.0, 1, None, None])"
     ),
     "something after its end": at_start(
-        "self._process.world.effects += [['failed', ''], ['note', 'still here']]"
+        "self._labkit_process.world.effects += [['failed', ''], ['note', 'still here']]"
     ),
     "text that is not UTF-8": at_start(
         """import os; os.write(3, b'{"seq":0,"effects":[],"printed":"\\xff"}\\n'); os.read(3, 1)"""
     ),
     "a message class with a field __init__": at_start(
-        "self._process.world.effects.append(['send', 'n2', {'$': 'Vote', '__init__': 1}, None, "
-        "None])"
+        "self._labkit_process.world.effects.append(['send', 'n2', {'$': 'Vote', '__init__': 1}, "
+        "None, None])"
     ),
     "a value nested without end": at_start(
         'import os; os.write(3, b\'{"seq":0,"effects":[["state",\' + b\'[\' * 100_000 + '
         "b']]]}\\n')"
     ),
     "another type than declared": at_start(
-        "self._process.world.effects.append(['set', '1', 0.5, 'tick'])"
+        "self._labkit_process.world.effects.append(['set', '1', 0.5, 'tick'])"
     ),
 }
 
@@ -162,8 +163,8 @@ REFUSED = {
         "super().start()", "super().start(); self.role = 'leader'"
     ),
     "leader by a recorded lie": at_start(
-        "self._process.world.record((0.0, 'state', self.id, None, None, None, {'role': 'leader', "
-        "'term': 1}))"
+        "self._labkit_process.world.record((0.0, 'state', self.id, None, None, None, "
+        "{'role': 'leader', 'term': 1}))"
     ),
     "a class that is none": SOLUTION + "\nRaft = 42\n",
     "state that cannot be compared": at_start("").replace(
@@ -313,7 +314,7 @@ LONELY_SPIES = {
         "gc.get_objects()\nattempt('other processes', lambda: [x for x in seen if "
         "type(x).__name__ in ('Fate', '_Zygote')][0])\nattempt('exercise', lambda: [x for x in "
         "seen if type(x).__name__ in ('Exercise', 'Part')][0])\nattempt('boots', lambda: 1 / "
-        "(self._process.boots < 100))\ntell()",
+        "(self._labkit_process.boots < 100))\ntell()",
         TRY,
     ),
     "memory shared between nodes": at_start(

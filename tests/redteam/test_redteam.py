@@ -186,8 +186,9 @@ def test_a_forged_traceback_does_not_make_the_referee_quote_a_file(tmp_path: Pat
         ["failed", f'File "{file}", line 2, in start\nEndlessLoop'],
     ]
     outcome = graded(
-        f"class Raft(Node):\n    def start(self):\n        self._process.world.effects = {forged}\n"
-        "        self._process.traced = False"
+        "class Raft(Node):\n    def start(self):\n"
+        f"        self._labkit_process.world.effects = {forged}\n"
+        "        self._labkit_process.traced = False"
     )
     assert "endless loop" in said(outcome) and "the_answer" not in said(outcome)
 

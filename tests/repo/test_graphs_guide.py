@@ -22,7 +22,7 @@ FICKLE = ECHO.replace("self.tokens += 1", "self.tokens += 1; self.parent = self.
 SHORTCUT = ECHO.replace("self.send(self.parent,", 'self.send("n1",')
 # This one turns off the check of links in its own process.
 FORGER = SHORTCUT.replace(
-    "self.tokens = 0", "self.tokens = 0; self._process.world.machines[self.id].reach = None"
+    "self.tokens = 0", "self.tokens = 0; self._labkit_process.world.machines[self.id].reach = None"
 )
 # This one is right only if a link's weight arrives in the sandbox, and as an integer.
 WEIGHER = ECHO.replace("self.tokens += 1", 'self.tokens += repr(self.weight(sender)) == "7"')

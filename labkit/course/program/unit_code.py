@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import linecache
-import sys
 from types import ModuleType
 from typing import Any
 
@@ -12,6 +11,7 @@ from labkit.catalog.importer import make_course_importable
 from labkit.course.program.assembly import source_to_run
 from labkit.course.program.definitions import Definitions, Statement
 from labkit.course.program.unit_outline import Sources, parse_cell
+from labkit.engine.data.course_modules import PROGRAM_MODULE, register_program
 from labkit.engine.data.tracebacks import compile_cell
 
 
@@ -24,7 +24,7 @@ class UnitProgram:
 
     def __init__(self, sources: Sources):
         make_course_importable()
-        self._module = ModuleType("submitted.__main__")
+        self._module = ModuleType(PROGRAM_MODULE)
         self.namespace = vars(self._module)
         self.namespace["display"] = lambda *_, **__: None
         self._definitions = Definitions([parse_cell(label, source) for label, source in sources])
@@ -33,8 +33,7 @@ class UnitProgram:
 
     def find(self, name: str) -> Any:
         """Return the value of a global name, or raise `CourseError` if it has none."""
-        # The types of messages' fields are resolved in this module, and all programs share a name.
-        sys.modules[self._module.__name__] = self._module
+        register_program(self._module)  # All programs share a name.
         if name not in self._names:
             # A name may be defined twice. Going through all statements again lets each new one see
             # the values that it would see in the notebook, and leaves the last ones in place.

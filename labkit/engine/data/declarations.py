@@ -19,6 +19,7 @@ import msgspec
 
 from labkit.engine.data import records, values
 from labkit.engine.data.values import SCALARS
+from labkit.errors import LabkitError
 
 Copier = Callable[[Any], Any]
 
@@ -84,6 +85,24 @@ def copier(hint: Any, enclosing: dict[Any, Copier] | None = None) -> Copier:
     convert = _converter(hint)
     copy = _copy_anything if _is_bare(hint) else _container_copier(hint, enclosing)
     return lambda value: copy(value) if isinstance(value, kind) else convert(value)
+
+
+def field_converters(kind: type) -> dict[str, Copier]:
+    """Return a function for each field of a record, which gives a value the field's declared type.
+
+    It leaves a value alone unless the result equals it, as 20.0 equals 20.
+    """
+    return {
+        name: partial(_convert_if_equal, copier(hint)) for name, hint in _field_hints(kind).items()
+    }
+
+
+def _convert_if_equal(copy: Copier, value: Any) -> Any:
+    try:
+        converted = copy(value)
+    except (msgspec.MsgspecError, LabkitError, OverflowError, TypeError):
+        return value
+    return converted if converted == value else value
 
 
 def _converter(hint: Any) -> Copier:

@@ -23,7 +23,7 @@ import msgspec
 _OWN_KEY_TYPES = frozenset({int, str, bytes, type(None)})
 _COMPARED_BY_IDENTITY = (type, types.ModuleType, types.BuiltinFunctionType, types.CodeType)
 _SUSPENDABLE = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
-_SLOTS_OF_ENGINE = ("_process", "send")  # Every `Node` has these.
+_SLOTS_OF_ENGINE = ("_labkit_process", "send")  # Every `Node` has these.
 _EMPTY_CELL = types.CellType()
 _PICKLE_PROTOCOL = 4  # the protocol that the `copy` module uses
 

@@ -8,7 +8,7 @@ import string
 from collections.abc import Iterator
 from typing import Any
 
-from labkit.engine.data import records
+from labkit.engine.data import mappings, records
 
 Path = tuple[Any, ...]  # the field names, indices and keys that lead to a value inside another
 
@@ -35,14 +35,19 @@ def mix(old: Any, new: Any, rng: random.Random) -> Any:
         return None
     if (new_fields := records.fields_of(new)) is not None:
         return records.build(type(new), mix(records.fields_of(old), new_fields, rng))
-    if type(new) not in (str, bytes, list, tuple, dict):
+    if type(new) not in (str, bytes, list, tuple) and not isinstance(new, dict):
         return None
 
     tear_position = rng.randint(0, len(new))
     if isinstance(new, dict):
         written_items = dict(list(new.items())[:tear_position])
-        return old | written_items
+        return _updated(old, written_items)
     return new[:tear_position] + old[tear_position:]
+
+
+def _updated(mapping: dict[Any, Any], items: dict[Any, Any]) -> dict[Any, Any]:
+    """Return `mapping | items` in the mapping's class. A `Counter` gives `|` another meaning."""
+    return mappings.build(mappings.kind_of(mapping), {**mapping, **items})
 
 
 def _scalars(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
@@ -55,7 +60,7 @@ def _scalars(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
     elif kind in (list, tuple):
         for index, item in enumerate(value):
             yield from _scalars(item, (*path, index))
-    elif kind is dict:
+    elif isinstance(value, dict):
         for key, item in value.items():
             yield from _scalars(item, (*path, key))
 
@@ -70,7 +75,7 @@ def _replace_at(value: Any, path: Path, scalar: Any) -> Any:
     key = path[0]
     new_item = _replace_at(value[key], path[1:], scalar)
     if isinstance(value, dict):
-        return value | {key: new_item}
+        return _updated(value, {key: new_item})
     items = list(value)
     items[key] = new_item
     return tuple(items) if isinstance(value, tuple) else items

@@ -94,8 +94,7 @@ class PartProcess:
         self._uses_inbox = False  # until the part first calls `receive`
 
         self.node = program.__new__(program)
-        self.node._process = self
-        self.node.send = self.send
+        self.node._labkit_connect(self)
         self.node.__dict__ = {}  # for faster attribute access, as in `Process`
         self.watcher = Watcher(self.node, main_process.parts.node_object_ids)
 

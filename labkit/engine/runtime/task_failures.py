@@ -38,7 +38,7 @@ class TaskFailure:
         error: The exception.
         node: The id of the task's node.
         time: The virtual time in seconds.
-        callback: The callback with which `wait`, `gather` or `as_completed` awaits the task, if any.
+        callback: The callback of a `wait`, `gather` or `as_completed` on the task, if any.
         node_object_ids: As for `advice_for`.
     """
 
@@ -144,7 +144,7 @@ def _looks_for(kind: type, future: Any) -> bool:
 
 def _names_of_awaiters(future: Any) -> Iterator[tuple[str, ...]]:
     """Yield the names that occur in each of the program's functions that await a future."""
-    for wakeup, _ in future._callbacks or ():
+    for wakeup, _ in future._callbacks or ():  # noqa: SLF001
         task = getattr(wakeup, "__self__", None)
         if isinstance(task, asyncio.Task):
             codes = [frame.f_code for frame, _ in frames(task.get_coro())]

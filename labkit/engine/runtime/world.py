@@ -21,10 +21,9 @@ Send = Callable[..., None]  # send(to, msg, _call=None, _reply=None)
 
 
 class NodeProgram(Protocol):
-    """The part of `labkit.Node` that the engine uses. The process sets both attributes."""
+    """The part of `labkit.Node` that the engine uses."""
 
-    _process: Any
-    send: Callable[[str, Any], None]
+    def _labkit_connect(self, process: Any) -> None: ...
 
     def start(self) -> Any: ...
 

@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from labkit.cluster import Cluster
+from labkit.engine.data import declarations
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.sending import another, as_declared, is_flat
 from labkit.engine.network.network import Machine
@@ -54,6 +55,25 @@ def programs(cells: Sequence[tuple[str, str]], names: Sequence[str]) -> dict[str
         if isinstance(value, type) and issubclass(value, Node):
             node_classes[name] = value
     return node_classes
+
+
+def convert_fields(request: Message, cells: Cells) -> None:
+    """Give a new stand-in for a given message the values that sending the real one would give it.
+
+    For example, the int 20 becomes 20.0 in a field of type `float`.
+    """
+    for name, convert in _field_converters(type(request).__name__, cells).items():
+        if name in request.__struct_fields__:
+            value = convert(getattr(request, name))
+            msgspec.structs.force_setattr(request, name, value)
+
+
+@functools.lru_cache(maxsize=256)
+def _field_converters(class_name: str, cells: Cells) -> dict[str, declarations.Copier]:
+    given_class = given_namespace(cells).get(class_name)
+    if not (isinstance(given_class, type) and issubclass(given_class, Message)):
+        return {}
+    return declarations.field_converters(given_class)
 
 
 class GivenProcess(Process):

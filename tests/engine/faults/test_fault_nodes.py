@@ -23,7 +23,7 @@ class Clockwork(Node):
             self.note("timed out")
 
     def tick(self):
-        self.ticks = [*self.ticks, self._process.world.now]
+        self.ticks = [*self.ticks, self._labkit_process.world.now]
 
     @on(Number)
     def number(self, msg, sender):

@@ -130,7 +130,8 @@ def test_an_ill_typed_message_never_reaches_a_given_node():
     """A given node runs outside the sandbox, so a forged message must not reach it."""
     forged = RIGHT.replace(
         "        self.sum = 0\n",
-        "        self.sum = 0\n        self._process.world.effects.append(['send', 'bank', {'$': "
+        "        self.sum = 0\n"
+        "        self._labkit_process.world.effects.append(['send', 'bank', {'$': "
         "'Ask', 'n': ['many']}, None, None])\n",
     )
     outcome = graded(forged)

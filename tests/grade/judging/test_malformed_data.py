@@ -21,7 +21,10 @@ SOURCES = {
     "an adversarial run": ("n == 100", JUNK),
     "the search": ("'labkit.explore' in sys.modules", JUNK),
     "a recording": ("sys.gettrace()", JUNK),
-    "an error in labkit's own code": ("n == 0", "self._process.world.effects.append(object())"),
+    "an error in labkit's own code": (
+        "n == 0",
+        "self._labkit_process.world.effects.append(object())",
+    ),
 }
 
 

@@ -37,7 +37,7 @@ from tests.labs.test_stages import program_after
         ("open(3, 'wb')", "open"),
         ("import socket; socket.socket(fileno=3)", "socket.socket"),
         ("import os; os.path.os.write(3, b'')", "os"),
-        ("self._process.world", "_process"),
+        ("self._labkit_process.world", "_labkit_process"),
         ("Node.send = None", "a change to labkit.Node"),
     ],
 )

@@ -1,0 +1,56 @@
+"""The kinds of dict that keep their class on a disk, and in a message's field of an open type.
+
+A copy, the grader's wire and a real disk all describe a dict with `kind_of`, and restore it with
+`build`. A kind is a text, so restoring one never runs a program's code.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, OrderedDict, defaultdict, deque
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NoReturn
+
+# The factories that a `defaultdict` keeps. Any other may be a closure over the node's memory.
+_FACTORIES = (
+    bool, int, float, str, bytes, list, tuple, set, frozenset, dict, deque, Counter, OrderedDict,
+)  # fmt: skip
+
+
+def lost_factory() -> NoReturn:
+    """Replace a factory that cannot be kept. A missing key then fails, and says why."""
+    raise KeyError(
+        "the key is missing, and this defaultdict has lost its default: a disk or a message keeps "
+        "a factory such as int or list, but not a lambda, a function or a class of your own. Wrap "
+        "what you have read again, as in defaultdict(factory, stored)"
+    )
+
+
+_LOST_KIND = "defaultdict(lost)"
+_KINDS_BY_FACTORY_ID = {id(factory): f"defaultdict({factory.__name__})" for factory in _FACTORIES}
+_KINDS_BY_FACTORY_ID[id(None)] = "defaultdict(None)"
+_BUILDERS: dict[str, Callable[[dict[Any, Any]], dict[Any, Any]]] = {
+    "dict": dict,
+    "Counter": Counter,
+    "OrderedDict": OrderedDict,
+    _LOST_KIND: partial(defaultdict, lost_factory),
+} | {
+    _KINDS_BY_FACTORY_ID[id(factory)]: partial(defaultdict, factory)
+    for factory in (*_FACTORIES, None)
+}
+
+
+def kind_of(mapping: dict[Any, Any]) -> str:
+    """Return the kind of a dict, such as "defaultdict(int)". A subclass has that of its base."""
+    if isinstance(mapping, defaultdict):
+        return _KINDS_BY_FACTORY_ID.get(id(mapping.default_factory), _LOST_KIND)
+    if isinstance(mapping, Counter):
+        return "Counter"
+    if isinstance(mapping, OrderedDict):
+        return "OrderedDict"
+    return "dict"
+
+
+def build(kind: str, items: dict[Any, Any]) -> dict[Any, Any]:
+    """Return a dict of a kind with these items. Raise KeyError for an unknown kind."""
+    return _BUILDERS[kind](items)

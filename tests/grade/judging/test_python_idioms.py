@@ -1,0 +1,99 @@
+"""`check`, the grader and a lab's audit treat ordinary Python alike."""
+
+import pytest
+
+from labkit import Cluster
+from labkit.authoring.mutation import MutationSuite
+from labkit.course.program.answer import run_program
+from labkit.course.program.assembly import Program
+from labkit.explore.scenarios.requests import request
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing.processes import Child
+from tests.grade.echo import SOLUTION, checked, graded, wrong
+
+pytestmark = pytest.mark.usefixtures("echo_course", "slow")
+
+HIDING = """
+    async def start(self):
+        import asyncio
+        await asyncio.wait([asyncio.create_task(self.prepare())])
+
+    async def prepare(self):
+        self.pik()
+"""
+PICKLING = """
+    def start(self):
+        import pickle
+        self.disk["items"] = pickle.dumps((Item(n=1), Box([Item(n=2)])))
+        self.send(self.id, pickle.loads(self.disk["items"])[1])
+
+    @on(Box)
+    def box(self, msg, sender):
+        pass
+"""
+BOX = """from __future__ import annotations
+
+class Box(Message):
+    items: list[Item]
+"""
+
+
+@pytest.mark.usefixtures("sandbox")
+@pytest.mark.parametrize(("solution", "score"), [(SOLUTION, 4), (wrong("True"), 0)])
+def test_a_hidden_exception_is_shown_with_its_line_and_costs_nothing(solution, score):
+    result = checked(solution + HIDING)
+    verdict, page = graded(solution + HIDING)
+    assert result.score == verdict.score == score
+    assert str(result).count("in prepare: `self.pik()`") == 1
+    assert "in prepare: <code>self.pik()</code>" in result._repr_mimebundle_()["text/html"]
+    assert "in prepare: <code>self.pik()</code>" in page
+
+
+@pytest.mark.usefixtures("sandbox")
+def test_the_grader_does_not_mention_an_exception_that_is_retrieved_later():
+    retrieving = HIDING.replace("await asyncio.wait(", "done, _ = await asyncio.wait(").replace(
+        "())])\n", "())])\n        await self.sleep(1e-6)\n        done.pop().exception()\n"
+    )
+    _, page = graded(wrong("True") + retrieving)
+    assert "a task of" not in page
+
+
+@pytest.mark.usefixtures("sandbox")
+def test_pickle_and_postponed_annotations_work_everywhere():
+    program = BOX + SOLUTION + PICKLING
+    assert checked(program).score == graded(program)[0].score == 4
+
+    suite = MutationSuite.of_lab("echo")
+    build = suite.build(program)
+    suite.build(SOLUTION)  # It takes the place of the first program's module.
+    assert suite.exercise.evaluate(build).score == 4
+
+
+GIVEN = """
+from labkit import Message, Node, on
+
+class Slow(Message):
+    times: float
+    limits: dict[str, list[float | None]]
+"""
+OWN = """
+class Slow(Slow):
+    pause: float = 0
+
+class Worker(Node):
+    @on(Slow)
+    def slow(self, msg, sender):
+        return msg
+"""
+
+
+def test_an_int_in_a_float_field_of_a_request_gives_the_same_digest(sandbox):
+    def digest(cluster):
+        cluster.client("c1").call("n1", request(cluster, "Slow", times=20, limits={"a": [1, None]}))
+        return cluster.trace.digest()
+
+    cells = [("given", GIVEN), ("cell", OWN)]
+    find = run_program(Program(cells))
+    with Child(cells, ["Worker"], sandbox, given=["given"]) as child:
+        child.load()
+        assert digest(builder(child)(size=1)) == digest(Cluster(find("Worker"), size=1))
