@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import enum
 import sys
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -45,12 +45,19 @@ def pack(value: Any) -> Any:
     if kind not in _CONTAINERS.values() and (fields := records.fields_of(value)) is not None:
         packed_fields = {name: pack(item) for name, item in fields.items()}
         return ["message", *_module_and_name(kind), packed_fields]
-    if isinstance(value, dict):  # keys and values alternate
-        items = ["dict", *(pack(part) for item in value.items() for part in item)]
-        return items if kind is dict else ["mapping", mappings.kind_of(value), items]
+    if isinstance(value, dict):
+        return _pack_dict(value)
     if kind is deque:
         return ["deque", pack(list(value)), value.maxlen]
     return [kind.__name__, *(pack(item) for item in value)]
+
+
+def _pack_dict(value: dict[Any, Any]) -> list[Any]:
+    # Keys and values alternate.
+    items = ["dict", *(pack(part) for item in value.items() for part in item)]
+    if factory := mappings.dataclass_factory(value):
+        return ["defaultdict", *_module_and_name(factory), items]
+    return items if type(value) is dict else ["mapping", mappings.kind_of(value), items]
 
 
 def unpack(data: Any, find_class: Callable[[str, str], Any] | None = None) -> Any:
@@ -87,12 +94,14 @@ def unpack(data: Any, find_class: Callable[[str, str], Any] | None = None) -> An
 
 
 def _unpack_instance(data: list[Any], find_class: Callable[[str, str], Any]) -> Any:
-    """Unpack the member of an enum, or a record."""
+    """Unpack a value that names one of the program's classes."""
     tag, module, name, content = data
     kind = find_class(module, name)
     try:
         if tag == "enum":
             return kind[content]
+        if tag == "defaultdict":
+            return defaultdict(kind, unpack(content, find_class))
         if tag == "flag":
             return kind(content)
         fields = {field: unpack(value, find_class) for field, value in content.items()}

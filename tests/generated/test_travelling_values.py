@@ -128,6 +128,7 @@ def test_a_value_is_treated_alike_everywhere(programs: int, sandbox: Sandbox, tm
     @example(["Level.LOW", "1", "Job(1, [2])", "Job(1, [3])", "Level.LOW"])  # equal keys
     @example(["[Access(bits) for bits in range(1024)]", "Role.LEADER", "Lock.Role.LEADER"])
     @example(["{Entry((1, 2))}", "{Frozen(1): 1, 2: 3}", "{Waiter(1), Waiter(1)}"])
+    @example(["collections.defaultdict(Box)", "Mode.BOTTOM", "collections.Counter('aab')"])
     def compare(expressions: list[str]) -> None:
         source = f"{PRELUDE}\nVALUES = [{', '.join(expressions)}]\n{COURIER}"
         with notebook(source) as names:

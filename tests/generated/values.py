@@ -85,6 +85,7 @@ def describe(value):
             parts.sort()
     elif isinstance(value, dict):
         parts = [describe(item) for item in value.items()]
+        parts.append(getattr(getattr(value, "default_factory", None), "__qualname__", ""))
     elif isinstance(value, (list, tuple)):
         parts = [describe(item) for item in value]
     elif isinstance(value, collections.deque):
@@ -160,6 +161,7 @@ keys = st.recursive(
 def _containers(inner: Sources) -> Sources:
     mappings = ["{%s}", "collections.defaultdict(list, {%s})", "collections.OrderedDict({%s})"]
     mappings.append("collections.defaultdict(lambda: 0, {%s})")
+    mappings.append("collections.defaultdict(Box, {%s})")
     return st.one_of(
         _filled(["[%s]", "(%s)", "collections.deque([%s], 5)"], _several(inner)),
         _filled(["set([%s])", "collections.Counter([%s])"], _several(keys)),

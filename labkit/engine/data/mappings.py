@@ -1,17 +1,20 @@
 """The kinds of dict that keep their class on a disk, and in a message's field of an open type.
 
-A copy, the grader's wire and a real disk all describe a dict with `kind_of`, and restore it with
-`build`. A kind is a text, so restoring one never runs a program's code.
+The grader's wire and a real disk describe a dict with `kind_of`, and restore it with `build`. A
+kind is a text, so restoring one never runs a program's code. If the dict has a `dataclass_factory`,
+they name that class instead, as they do for its instances.
 """
 
 from __future__ import annotations
 
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable
+from dataclasses import is_dataclass
 from functools import partial
 from typing import Any, NoReturn
 
-# The factories that a `defaultdict` keeps. Any other may be a closure over the node's memory.
+# The factories that a `defaultdict` keeps, beside dataclasses. Any other may be a closure over the
+# node's memory.
 _FACTORIES = (
     bool, int, float, str, bytes, list, tuple, set, frozenset, dict, deque, Counter, OrderedDict,
 )  # fmt: skip
@@ -21,8 +24,8 @@ def lost_factory() -> NoReturn:
     """Replace a factory that cannot be kept. A missing key then fails, and says why."""
     raise KeyError(
         "the key is missing, and this defaultdict has lost its default: a disk or a message keeps "
-        "a factory such as int or list, but not a lambda, a function or a class of your own. Wrap "
-        "what you have read again, as in defaultdict(factory, stored)"
+        "a factory such as int, list or a dataclass, but not a lambda, a function or another "
+        "class. Wrap what you have read again, as in defaultdict(factory, stored)"
     )
 
 
@@ -34,9 +37,10 @@ _BUILDERS: dict[str, Callable[[dict[Any, Any]], dict[Any, Any]]] = {
     "Counter": Counter,
     "OrderedDict": OrderedDict,
     _LOST_KIND: partial(defaultdict, lost_factory),
-} | {
-    _KINDS_BY_FACTORY_ID[id(factory)]: partial(defaultdict, factory)
-    for factory in (*_FACTORIES, None)
+    **{
+        _KINDS_BY_FACTORY_ID[id(factory)]: partial(defaultdict, factory)
+        for factory in (*_FACTORIES, None)
+    },
 }
 
 
@@ -54,3 +58,16 @@ def kind_of(mapping: dict[Any, Any]) -> str:
 def build(kind: str, items: dict[Any, Any]) -> dict[Any, Any]:
     """Return a dict of a kind with these items. Raise KeyError for an unknown kind."""
     return _BUILDERS[kind](items)
+
+
+def dataclass_factory(mapping: dict[Any, Any]) -> type | None:
+    """Return the factory of a `defaultdict` if that is a dataclass, and otherwise None."""
+    factory = mapping.default_factory if isinstance(mapping, defaultdict) else None
+    return factory if isinstance(factory, type) and is_dataclass(factory) else None
+
+
+def like(mapping: dict[Any, Any], items: dict[Any, Any]) -> dict[Any, Any]:
+    """Return a dict with these items, and with what a copy keeps of another dict's class."""
+    if factory := dataclass_factory(mapping):
+        return defaultdict(factory, items)
+    return build(kind_of(mapping), items)

@@ -47,7 +47,7 @@ def mix(old: Any, new: Any, rng: random.Random) -> Any:
 
 def _updated(mapping: dict[Any, Any], items: dict[Any, Any]) -> dict[Any, Any]:
     """Return `mapping | items` in the mapping's class. A `Counter` gives `|` another meaning."""
-    return mappings.build(mappings.kind_of(mapping), {**mapping, **items})
+    return mappings.like(mapping, {**mapping, **items})
 
 
 def _scalars(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:

@@ -74,7 +74,7 @@ class TaskFailure:
         self._is_expected = self._is_expected or _looks_for(type(self._exception), future)
 
     @property
-    def origin(self) -> Hashable:
+    def origin(self) -> tuple[Any, ...]:
         """A key that is equal for exceptions of one class from one line of a task's function."""
         entry = self._traceback
         return type(self._exception), entry and (entry.tb_frame.f_code, entry.tb_lineno)

@@ -4,6 +4,7 @@ import asyncio
 import enum
 import random
 from collections import Counter, OrderedDict, defaultdict
+from dataclasses import dataclass
 
 import pytest
 
@@ -15,6 +16,11 @@ from labkit.transport import storage_codec
 
 class Ping(Message):
     pass
+
+
+@dataclass
+class Session:
+    done: int = 0
 
 
 def run(start, **members) -> Cluster:
@@ -92,6 +98,7 @@ def test_plain_data_has_the_string_of_an_enum_or_else_its_name():
         Counter(ann=-1, bob=0),
         OrderedDict(bob=1, ann=2),
         defaultdict(int, ann=1),
+        defaultdict(Session, ann=Session()),
         defaultdict(None, ann=1),
         defaultdict(Counter, ann=Counter(bob=2)),
     ],
