@@ -24,6 +24,10 @@ class Role(enum.Enum):
     LEADER = 1
 
 
+class Phase(enum.Enum):
+    COMMIT = "commit"
+
+
 class Position(NamedTuple):
     term: int
     index: int
@@ -49,6 +53,7 @@ SECTION = GUIDE.partition("### What plain data loses")[2].partition("\n## ")[0]
 LOSSES = re.findall(r"^\| .+ \| `(.+)` \| `(.+)` \|$", SECTION, re.MULTILINE)
 NAMES_IN_GUIDE = {
     "Entry": Entry,
+    "Phase": Phase,
     "Position": Position,
     "Role": Role,
     "Store": Store,
