@@ -43,7 +43,7 @@ def generator(self):
 @pytest.mark.parametrize(
     ("start", "words"),
     [
-        (lambda self: self.after(0.1, Ping), "only a handler can reply: use self.send"),
+        (lambda self: self.after(0.1, Ping), r"returned Ping\(\), but only a handler"),
         (generator, "generator contains `yield`"),
     ],
 )
