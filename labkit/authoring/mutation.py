@@ -155,7 +155,9 @@ class MutationSuite:
 
     def namespace(self, program: Variant) -> dict[str, Any]:
         """Return the names that a notebook defines by running the given cells and this program."""
-        return vars(self._module_of(program))
+        namespace = vars(self._module_of(program))
+        namespace["__name__"] = "__main__"  # An exported test calls itself only under this name.
+        return namespace
 
     def _module_of(self, program: Variant) -> ModuleType:
         if isinstance(program, type):
