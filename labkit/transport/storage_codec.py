@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import enum
 import sys
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from labkit.engine.data import records
+from labkit.engine.data import mappings, records
 from labkit.engine.data.values import SCALARS
 from labkit.errors import LabkitError
 
@@ -45,11 +45,19 @@ def pack(value: Any) -> Any:
     if kind not in _CONTAINERS.values() and (fields := records.fields_of(value)) is not None:
         packed_fields = {name: pack(item) for name, item in fields.items()}
         return ["message", *_module_and_name(kind), packed_fields]
-    if isinstance(value, dict):  # keys and values alternate
-        return ["dict", *(pack(part) for item in value.items() for part in item)]
+    if isinstance(value, dict):
+        return _pack_dict(value)
     if kind is deque:
         return ["deque", pack(list(value)), value.maxlen]
     return [kind.__name__, *(pack(item) for item in value)]
+
+
+def _pack_dict(value: dict[Any, Any]) -> list[Any]:
+    # Keys and values alternate.
+    items = ["dict", *(pack(part) for item in value.items() for part in item)]
+    if factory := mappings.dataclass_factory(value):
+        return ["defaultdict", *_module_and_name(factory), items]
+    return items if type(value) is dict else ["mapping", mappings.kind_of(value), items]
 
 
 def unpack(data: Any, find_class: Callable[[str, str], Any] | None = None) -> Any:
@@ -72,6 +80,9 @@ def unpack(data: Any, find_class: Callable[[str, str], Any] | None = None) -> An
     if tag == "dict":
         parts = [unpack_part(part) for part in rest]
         return dict(zip(parts[::2], parts[1::2], strict=True))
+    if tag == "mapping":
+        mapping_kind, items = rest
+        return mappings.build(mapping_kind, unpack_part(items))
     if tag == "deque":
         items, max_length = rest
         return deque(unpack_part(items), max_length)
@@ -79,15 +90,22 @@ def unpack(data: Any, find_class: Callable[[str, str], Any] | None = None) -> An
         return int(rest[0])
     if tag in records.TEXT_TYPES_BY_NAME:
         return records.from_text(tag, rest[0])
+    return _unpack_instance(data, find_class)
 
-    module, name, content = rest
+
+def _unpack_instance(data: list[Any], find_class: Callable[[str, str], Any]) -> Any:
+    """Unpack a value that names one of the program's classes."""
+    tag, module, name, content = data
     kind = find_class(module, name)
     try:
         if tag == "enum":
             return kind[content]
+        if tag == "defaultdict":
+            return defaultdict(kind, unpack(content, find_class))
         if tag == "flag":
             return kind(content)
-        return records.build(kind, {field: unpack_part(value) for field, value in content.items()})
+        fields = {field: unpack(value, find_class) for field, value in content.items()}
+        return records.build(kind, fields)
     except (KeyError, TypeError, ValueError) as error:
         raise LabkitError(
             f"the data holds a {name} that does not match its current declaration in {module}: "
