@@ -51,6 +51,10 @@ class KnownState:
         parts = {path: part.node for path, part in self.process.parts.items()}
         return {"": self.process.node, **parts}
 
+    def item_count(self) -> int:
+        """Return the number of keys and values in all containers that are followed."""
+        return sum(len(place.flat or ()) for place in self.places.values())
+
     def place_of(self, value: Any) -> Place | None:
         """Return the place of a node, a disk or a container, unless this step has moved it."""
         if type(value) in DISK_TYPES:

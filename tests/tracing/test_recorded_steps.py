@@ -212,10 +212,11 @@ def test_only_the_chosen_steps_of_a_long_run_are_traced():
 
 
 @pytest.mark.usefixtures("slow")
-def test_fewer_steps_are_traced_if_they_run_many_lines(monkeypatch):
-    def traced_steps(iterations):
+def test_fewer_steps_are_traced_if_they_run_many_lines_or_have_much_state(monkeypatch):
+    def traced_steps(iterations, items=0):
         class Busy(Node):
             def start(self):
+                self.table = dict.fromkeys(range(items))
                 self.every(1.0, self.tick)
 
             def tick(self):
@@ -232,6 +233,7 @@ def test_fewer_steps_are_traced_if_they_run_many_lines(monkeypatch):
     monkeypatch.setattr(detail, "LINES_PER_HALVING", 1_000)
     assert len(traced_steps(1)) == 51
     assert len(traced_steps(200)) < 25
+    assert len(traced_steps(10, items=2_000)) < len(traced_steps(10))
 
 
 def test_a_schedule_of_the_exhaustive_search_is_recorded():
