@@ -12,7 +12,7 @@ from types import ModuleType
 from bench.measure import show, time_once
 from bench.peers import BARE
 from bench.published_bugs import diskless, kafka, paxos, raft_figure_8, raft_membership, viewstamped
-from labkit.explore import Experiment
+from labkit.explore import Experiment, Plan
 from labkit.explore.searches.randomized import DEFAULT_MAX_EVENTS, DEFAULT_MAX_RUNS
 from labkit.explore.searches.search import RunSummary, Search, make_runs
 
@@ -49,7 +49,7 @@ def search(bug: ModuleType, seed: int) -> Effort:
     start = time.process_time()
     experiment = Experiment(bug.BUGGY, bug.workload, bug.RULES, bug.MODEL)
     tally = Search(DEFAULT_MAX_RUNS, DEFAULT_MAX_EVENTS)
-    with closing(make_runs(experiment, itertools.count(seed))) as runs:
+    with closing(make_runs(experiment, map(Plan, itertools.count(seed)))) as runs:
         while not tally.is_over:
             tally.add(RunSummary.of(next(runs)))
     seconds = time.process_time() - start

@@ -62,9 +62,9 @@ def check(name: str, file: Path | None, submit: bool, **options: Any) -> None:
         # An import of a file beside it is then refused as such, even inside a method.
         sys.path.append(str(file.resolve().parent))
         if submit:
-            result = checking.submit_lab(lab, file, notebook={})
+            result = checking.submit_lab(lab, file, notebook={}, echo=click.echo)
         else:
-            result = checking.check(name, file, **options)
+            result = checking.check_lab(lab, file, notebook={}, echo=click.echo, **options)
     except LabkitError as error:
         _write_page(lab, f"<p><strong>{escape(str(error))}</strong></p>")
         raise

@@ -14,7 +14,7 @@ PATCHED_MODULES = {pool.__name__, workers.__name__, "labkit.view.live"}
 
 @contextmanager
 def workers_at_once() -> Iterator[list[int]]:
-    """Let workers make every run after the first. Yield the seeds that they have been given."""
+    """Let workers make every run after the first. Yield the keys that they have been given."""
     seeds_given: list[int] = []
 
     class PatientTeam(pool.LocalTeam):

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
 from labkit.engine.stdlib.quiet import Muted, noticing
-from labkit.explore.runs.experiment import Experiment, Run
+from labkit.explore.runs.experiment import Experiment, Plan, Run
 from labkit.explore.searches.search import RunSummary, make_runs
 
 
@@ -31,23 +31,48 @@ class RunReport(NamedTuple):
     run: Run | None = None
 
 
-@dataclass(frozen=True)
-class Task:
-    """The runs of a search.
+def report_runs(
+    experiment: Experiment, plans: Iterable[Plan], observe: Callable[[Run], Any]
+) -> Generator[RunReport]:
+    """Make the run of each plan in this process.
 
-    Attributes:
+    Args:
         experiment: Makes a run.
+        plans: The plans.
         observe: Returns what the search wants to know of a run beside its summary, as plain data.
     """
+    with closing(make_runs(experiment, plans)) as runs:
+        for run in runs:
+            yield RunReport(RunSummary.of(run), observe(run), run)
+
+
+# Identifies a run of a task. In a message, its text follows "the run with seed".
+Key = Any
+
+
+class Task(Protocol):
+    """The runs of a search, or of a whole check."""
+
+    def reports(self, keys: Iterable[Key]) -> Generator[RunReport]:
+        """Make the run of each key in this process."""
+
+    def check_independence(self) -> None:
+        """Raise `Unusable` if the runs so far are known to have left something for later ones."""
+
+
+@dataclass(frozen=True)
+class SeedTask:
+    """A `Task` whose keys are the seeds of one experiment. The fields are as for `report_runs`."""
 
     experiment: Experiment
     observe: Callable[[Run], Any]
 
-    def reports(self, seeds: Iterable[int]) -> Generator[RunReport]:
-        """Make the run of each seed in this process."""
-        with closing(make_runs(self.experiment, seeds)) as runs:
-            for run in runs:
-                yield RunReport(RunSummary.of(run), self.observe(run), run)
+    def reports(self, keys: Iterable[int]) -> Generator[RunReport]:
+        """Implement `Task`."""
+        return report_runs(self.experiment, map(Plan, keys), self.observe)
+
+    def check_independence(self) -> None:
+        """Implement `Task`. An experiment does not know its program's variables."""
 
 
 # Returns a task in the worker to which it was sent.
@@ -55,22 +80,22 @@ Recipe = Callable[[], Task]
 
 
 class Batch(NamedTuple):
-    """A worker's answer for some seeds. It ends before the first run that fails.
+    """A worker's answer for some keys. It ends before the first run that fails.
 
     Attributes:
         reports: The report of each run, and what was muted in it.
-        failure: What went wrong with the next seed, if there is one.
+        failure: What went wrong with the next run, if there is one.
     """
 
     reports: list[tuple[RunReport, Muted]]
     failure: str = ""
 
 
-def run_batch(task: Task, seeds: Sequence[int], after_run: Callable[[], object]) -> Batch:
+def run_batch(task: Task, keys: Sequence[Key], after_run: Callable[[], object]) -> Batch:
     """Make runs for another process, which will repeat the first failing one itself."""
     reports: list[tuple[RunReport, Muted]] = []
-    with closing(task.reports(seeds)) as next_reports:
-        while len(reports) < len(seeds):
+    with closing(task.reports(keys)) as next_reports:
+        while len(reports) < len(keys):
             try:
                 with noticing() as muted:
                     summary, observation, _ = next(next_reports)
@@ -93,10 +118,10 @@ class Team(Protocol):
     size: int
 
     def is_ready(self) -> bool:
-        """Return whether they have all loaded the task. Raise `Unusable` if one cannot."""
+        """Return whether they have all loaded the task. Raise `Unusable` if one has failed."""
 
-    def submit(self, seeds: Sequence[int]) -> Future[Batch]:
-        """Give seeds to the next free worker. The future may raise `Unusable`."""
+    def submit(self, keys: Sequence[Key]) -> Future[Batch]:
+        """Give runs to the next free worker. The future may raise `Unusable`, or be cancelled."""
 
     def close(self) -> None:
         """Drop the remaining work, without waiting."""

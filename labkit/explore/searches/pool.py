@@ -18,7 +18,7 @@ from queue import SimpleQueue
 from typing import Any, NamedTuple
 
 from labkit.explore.searches import worker_process
-from labkit.explore.searches.batches import Batch, Recipe, Unusable
+from labkit.explore.searches.batches import Batch, Key, Recipe, Unusable
 from labkit.explore.searches.capacity import WORKERS_VARIABLE
 from labkit.explore.searches.fingerprints import loaded_fingerprints
 from labkit.explore.searches.pickling import pack_own_code
@@ -44,12 +44,13 @@ class _Surroundings(NamedTuple):
     variables: dict[str, str]
 
     @classmethod
-    def current(cls) -> _Surroundings:
+    def current(cls, *, keeps_hash_seed: bool) -> _Surroundings:
         variables = dict(os.environ)
         variables[WORKERS_VARIABLE] = "1"  # A worker has no workers.
         variables["PYTHONOPTIMIZE"] = str(sys.flags.optimize)
-        # With other hashes than here, a run shows whether it depends on the order of a set.
-        variables["PYTHONHASHSEED"] = "random"
+        if not keeps_hash_seed:
+            # With other hashes than here, a run shows whether it depends on the order of a set.
+            variables["PYTHONHASHSEED"] = "random"
         return cls(sys.executable or "", os.getcwd(), list(map(str, sys.path)), variables)
 
 
@@ -105,7 +106,7 @@ class _Worker:
         with self.lock, suppress(OSError), process:
             pass
 
-    def ask(self, request: worker_process.Job | Sequence[int]) -> Any:
+    def ask(self, request: worker_process.Job | Sequence[Key]) -> Any:
         """Return the process's answer, or raise `Unusable`."""
         process = self._process
         assert process is not None and process.stdin is not None and process.stdout is not None
@@ -141,14 +142,17 @@ class LocalTeam:
 
     Args:
         recipe: What the workers run.
-        digests: The digests of some runs in this process, by seed.
+        digests: The digests of some runs in this process, by key.
         size: The number of workers.
+        keeps_hash_seed: Whether the workers get this process's `PYTHONHASHSEED`, if it has one.
 
     Raises:
         Unusable: The recipe cannot be sent, or no thread can be started.
     """
 
-    def __init__(self, recipe: Recipe, digests: Mapping[int, str], size: int):
+    def __init__(
+        self, recipe: Recipe, digests: Mapping[Key, str], size: int, *, keeps_hash_seed: bool
+    ):
         try:
             packed_recipe, copied_modules = pack_own_code(recipe)
             fingerprints = loaded_fingerprints()
@@ -164,11 +168,12 @@ class LocalTeam:
 
         self.size = size
         self._is_closed = False
-        self._requests: SimpleQueue[tuple[Sequence[int], Future[Batch]] | None] = SimpleQueue()
+        self._failure: Unusable | None = None
+        self._requests: SimpleQueue[tuple[Sequence[Key], Future[Batch]] | None] = SimpleQueue()
         self._loads: list[Future[None]] = [Future() for _ in range(size)]
         _workers.extend(_Worker() for _ in range(size - len(_workers)))
         try:
-            surroundings = _Surroundings.current()
+            surroundings = _Surroundings.current(keeps_hash_seed=keeps_hash_seed)
             for worker, load in zip(_workers, self._loads, strict=False):
                 arguments = (worker, job, surroundings, load)
                 threading.Thread(target=self._serve, args=arguments, daemon=True).start()
@@ -177,16 +182,16 @@ class LocalTeam:
             raise Unusable(f"no worker process can be started ({error})") from None
 
     def is_ready(self) -> bool:
-        """Return whether all workers have loaded the task. Raise `Unusable` if one cannot."""
-        finished_loads = [load for load in self._loads if load.done()]
-        for load in finished_loads:
-            load.result()
-        return len(finished_loads) == self.size
+        """Return whether all workers have loaded the task. Raise `Unusable` if one has failed."""
+        is_loaded = all(load.done() for load in self._loads)
+        if self._failure is not None:
+            raise self._failure
+        return is_loaded
 
-    def submit(self, seeds: Sequence[int]) -> Future[Batch]:
-        """Give seeds to the next free worker."""
+    def submit(self, keys: Sequence[Key]) -> Future[Batch]:
+        """Give runs to the next free worker."""
         future: Future[Batch] = Future()
-        self._requests.put((seeds, future))
+        self._requests.put((keys, future))
         return future
 
     def close(self) -> None:
@@ -222,9 +227,11 @@ class LocalTeam:
                 worker.load(job, surroundings)
                 load.set_result(None)
                 while (request := self._requests.get()) and not self._is_closed:
-                    seeds, future = request
-                    future.set_result(worker.ask(seeds))
+                    keys, future = request
+                    if future.set_running_or_notify_cancel():
+                        future.set_result(worker.ask(keys))
             except Unusable as reason:
+                self._failure = reason
                 future.set_exception(reason)
             finally:
                 worker.team = None

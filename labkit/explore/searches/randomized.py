@@ -16,7 +16,7 @@ from labkit.explore.runs.experiment import Experiment, Plan
 from labkit.explore.runs.properties import name_of
 from labkit.explore.runs.repeatability import repeatability_warning
 from labkit.explore.runs.runaway import ENDLESS
-from labkit.explore.searches.batches import RunReport, Task
+from labkit.explore.searches.batches import RunReport, SeedTask
 from labkit.explore.searches.coverage import Coverage
 from labkit.explore.searches.gaps import describe_runs, describe_unused_code, find_gaps
 from labkit.explore.searches.progress import Progress
@@ -51,15 +51,20 @@ def randomized(
     coverage = Coverage()
     start_time = time.monotonic()
     deadline = start_time + seconds
-    pool = Workers(workers, scheduler, deadline)
+    task = SeedTask(experiment, observe=Coverage.of)
+    pool = Workers(task, count=workers, scheduler=scheduler, deadline=deadline)
     seeds = range(seed, seed + search.max_runs)
     stopped = ""
     interrupted = False
     try:
         progress.update(lambda: "The first run …", force=True)
         _check_rehearsal(experiment)
-        task = Task(experiment, observe=Coverage.of)
-        with closing(pool.reports(task, seeds, spare_seeds=itertools.count(seeds.stop))) as results:
+        with (
+            closing(pool),
+            closing(pool.reports(seeds)) as reports,
+            closing(task.reports(itertools.count(seeds.stop))) as spare_reports,
+        ):
+            results = itertools.chain(reports, spare_reports)
             while not search.is_over and not stopped:
                 result = next(results)
                 search.add(result.summary)

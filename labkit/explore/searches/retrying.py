@@ -8,7 +8,7 @@ write, but the nodes and the links draw other random numbers. A correct program 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -98,7 +98,7 @@ def retry(experiment: Experiment, plan: Plan, *, runs: int) -> Retrial:
     """
     similar_plans = _similar_plans(plan, similar_runs(runs))
     plans = [plan, *similar_plans, *map(Plan, range(runs))]
-    attempts = first_failure(experiment, plans)
+    attempts = _first_failure(experiment, plans)
     return Retrial(attempts.failing_run, attempts.made, _account(attempts, len(similar_plans)))
 
 
@@ -145,11 +145,7 @@ def _similar_plans(plan: Plan, count: int) -> list[Plan]:
     return plans + variations(original, count)
 
 
-def first_failure(
-    experiment: Experiment,
-    plans: Sequence[Plan],
-    progress: Callable[[int, int], None] = lambda done, total: None,
-) -> Attempts:
+def _first_failure(experiment: Experiment, plans: Sequence[Plan]) -> Attempts:
     """Make runs until one fails."""
     unjudged = {}
     with collector_paused(), standard_library.applied():
@@ -162,7 +158,6 @@ def first_failure(
                 unjudged[index] = _STARVED
             else:
                 return Attempts(run, index + 1, unjudged)
-            progress(index + 1, len(plans))
     return Attempts(None, len(plans), unjudged)
 
 

@@ -26,11 +26,11 @@ RUNS_PER_COLLECTION = 8
 MAX_UNDECIDED_SHARE = 0.1
 
 
-def make_runs(experiment: Experiment, seeds: Iterable[int]) -> Generator[Run]:
-    """Yield the run of each seed, with the garbage collector paused for speed."""
+def make_runs(experiment: Experiment, plans: Iterable[Plan]) -> Generator[Run]:
+    """Yield the run of each plan, with the garbage collector paused for speed."""
     with collector_paused(), standard_library.applied():
-        for seed in collecting_garbage(seeds):
-            yield experiment.run(Plan(seed))
+        for plan in collecting_garbage(plans):
+            yield experiment.run(plan)
 
 
 def collecting_garbage(items: Iterable[Item]) -> Iterator[Item]:

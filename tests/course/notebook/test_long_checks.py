@@ -6,9 +6,14 @@ from collections.abc import Iterator
 import pytest
 
 from labkit.authoring import failures
+from labkit.authoring.earlier_failures import EarlierFailure
+from labkit.authoring.shared_state import SharedState
 from labkit.catalog import Course, cells, current_course
 from labkit.course import check, load
 from labkit.course.notebook import judging, progress, remembered
+from labkit.course.notebook.lab_task import PartRun
+from labkit.explore.runs.experiment import VARIATION_STRIDE
+from labkit.explore.searches import pool
 from tests.harness.audit import sampled
 from tests.harness.courses import Notebook, notebook, replace_in
 from tests.harness.pool import workers_at_once
@@ -63,7 +68,63 @@ def test_a_script_sends_its_classes(course: Course, seeds_given) -> None:
     exec("\n".join(cells.read_sources(course.lab("first").solved)), script)
     result = eval("check('first', part='adversary')", script)
     assert result.score == result.max and "one processor" not in str(result.texts("note"))
-    assert seeds_given == [1, 2, 3, 4]
+    assert [run.seed for run in seeds_given] == [1, 2, 3, 4]
+
+
+def test_one_team_of_workers_makes_the_runs_of_all_stages(seeds_given, monkeypatch) -> None:
+    teams = []
+    start_team = pool.LocalTeam
+
+    def start_and_note(*arguments, **options):
+        teams.append(start_team(*arguments, **options))
+        return teams[-1]
+
+    monkeypatch.setattr(pool, "LocalTeam", start_and_note)
+    with notebook() as session:
+        session.run_cells(current_course().lab("vector-clocks").solved, "given", "solution")
+        result = session.run("from labkit.course import check\ncheck('vector-clocks', stage=4)")
+    assert result.passed and len(teams) == 1 and not result.texts("note")
+    parts = load("vector-clocks").parts
+    all_runs = {PartRun(part.name, seed) for part in parts for seed in range(part.runs)}
+    assert all_runs - set(seeds_given) == {PartRun("restart", 0)}
+
+
+@pytest.mark.parametrize("failing_seed", [-1, 3 * VARIATION_STRIDE])
+def test_workers_make_the_similar_runs_with_the_result_of_one_process(
+    session: Notebook, seeds_given, monkeypatch, failing_seed: int
+) -> None:
+    file = current_course().lab("first").folder / "checks.py"
+    fails_late = FAILS_LATE.replace("FAILING_SEED", str(failing_seed))
+    replace_in(file, "\ndef under_attack(s):\n", fails_late)
+    del sys.modules["exercises.first.checks"]
+    failure = EarlierFailure(part="adversary", seed=0, variation=0, rule="Rule", diagnosis="")
+    texts = []
+    for count in ("2", "1"):
+        monkeypatch.setenv("LABKIT_WORKERS", count)
+        remembered.remember("first", [failure], session.shell.user_ns)
+        session.shell.user_ns.pop(remembered.PASSED_RUNS_VARIABLE, None)
+        result = session.run("check('first', part='adversary')")
+        texts.append((result.parts[0].message, result.parts[0].runs, result.texts("remark")))
+        assert result.passed == (failing_seed < 0)
+    assert texts[0] == texts[1]
+    assert PartRun("adversary", seed=0, variation=3) in seeds_given
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(
+    ("command", "parts"), [("check", {"adversary"}), ("submit", {"restarts", "adversary"})]
+)
+def test_only_submit_repeats_a_run_of_every_part(session, monkeypatch, command, parts) -> None:
+    repeated_parts = set()
+    repeat = SharedState.run
+
+    def repeat_and_note(self, part, build, seed):
+        repeated_parts.add(part.name)
+        return repeat(self, part, build, seed)
+
+    monkeypatch.setattr(SharedState, "run", repeat_and_note)
+    session.run(f"{command}('first')")
+    assert repeated_parts == parts
 
 
 def test_workers_never_judge_by_other_checks_than_the_kernel(
@@ -75,7 +136,7 @@ def test_workers_never_judge_by_other_checks_than_the_kernel(
     call = "globals().pop('_labkit_failures', None); check('first', part='adversary', seeds=6)"
     result = session.run(call)
     assert (result.counterexample.seed, result.parts[0].runs, result.texts("note")) == (4, 5, [])
-    assert 4 in seeds_given
+    assert PartRun("adversary", 4) in seeds_given
 
     progress.delete(remembered.LabFailures, "first")
     replace_in(file, "FAILING_SEED = 4", "FAILING_SEED = 9")

@@ -157,8 +157,8 @@ def test_workers_check_the_whole_system(copy: Course, monkeypatch) -> None:
         printed = running.run(
             "from labkit.course import MySystem\n"
             "from tests.harness.pool import workers_at_once\n"
-            "with workers_at_once() as seeds:\n"
+            "with workers_at_once() as runs:\n"
             "    result = MySystem('replicated-store', Raft='raft-log').check('adversary')\n"
-            "print(seeds, result.passed, result.texts('note'))"
+            "print([run.seed for run in runs], result.passed, result.texts('note'))"
         )
     assert printed == "[1, 2] True []\n"

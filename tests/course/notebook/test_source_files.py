@@ -7,11 +7,12 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+import click
 import pytest
 
 from labkit import LabkitError
 from labkit.authoring.labs import load
-from labkit.catalog import Lab, cells
+from labkit.catalog import Lab, cells, import_file
 from labkit.course import check
 from labkit.course.notebook import kept_code, terminal
 from labkit.course.program import source_file
@@ -96,6 +97,21 @@ def test_a_failure_has_its_task_and_a_page_and_a_pass_is_recorded_and_kept(stude
     assert set(recorded_shares().values()) == {1}
     *_, kept_file = sorted(page.parent.glob("kept-*"))
     assert labkit("check", "first", kept_file, "--submit").exit_code == 0
+
+
+@pytest.mark.parametrize("options", ["--stage 3", "--all-parts", "--submit"])
+def test_a_failure_is_printed_before_the_other_parts_are_judged(student, monkeypatch, options):
+    write("polite wrong")
+    log = import_file(student.lab, "checks").RUNS = []
+    monkeypatch.setattr(click, "echo", log.append)
+    result = labkit("check", "first", *options.split())
+    assert "Violated: Wrong: the bug is polite wrong" in result.output
+
+    first_text = next(text for text in log if "the bug is polite wrong" in text)
+    later_entries = log[log.index(first_text) + 1 :]
+    assert {"lean", "steady"} & set(later_entries)
+    evidence = next(line for line in first_text.splitlines() if "n1" in line)
+    assert not any(evidence in text for text in later_entries)
 
 
 @pytest.mark.parametrize("bugs", [(), ("safe wrong",), ("lean costly", "quiet wrong")])

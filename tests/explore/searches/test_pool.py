@@ -9,14 +9,16 @@ import sys
 import textwrap
 import threading
 import time
+from contextlib import closing
 
 import psutil
 import pytest
 
 from labkit import Node
 from labkit.engine.trace.trace import Trace
-from labkit.explore import SystemModel, explore
+from labkit.explore import Experiment, SystemModel, explore
 from labkit.explore.searches import pool, workers
+from labkit.explore.searches.batches import SeedTask
 from labkit.protocols.raft import RaftElection
 from tests.harness.courses import replace_in
 from tests.harness.pool import workers_at_once
@@ -201,6 +203,34 @@ def test_dependence_on_the_order_of_a_set_is_reported(seeds_given):
     report = search(Unordered)
     assert "order of a set of strings" in note_of(report)
     assert report.runs == 30 and not seeds_given
+
+
+def test_the_workers_of_a_check_have_the_hash_seed_of_the_kernel(seeds_given, monkeypatch):
+    monkeypatch.setenv("PYTHONHASHSEED", "7")
+    task = SeedTask(Experiment(Node, model=SystemModel()), observe=lambda run: hash("text"))
+    with closing(workers.Workers(task, count=2, is_check=True)) as team:
+        _, *reports = team.reports(range(5))
+    command = [sys.executable, "-c", "print(hash('text'))"]
+    assert {report.observation for report in reports} == {int(subprocess.check_output(command))}
+
+
+def test_workers_go_on_with_later_runs(seeds_given):
+    task = SeedTask(Experiment(Node, model=SystemModel()), observe=lambda run: None)
+    with closing(workers.Workers(task, count=2, is_check=True)) as team:
+        list(team.reports([0, 1], later=[2, 3, 4]))
+        assert seeds_given == [1, 2, 3, 4]
+        reports = [*team.reports([8, 9], later=[2, 3, 4]), *team.reports([2, 3, 4])]
+    assert [report.summary.seed for report in reports] == [8, 9, 2, 3, 4]
+    assert [report.summary.seed for report in reports if report.run] == [8]
+
+
+def test_workers_run_ahead_while_this_process_does_something_else(seeds_given):
+    task = SeedTask(Experiment(Node, model=SystemModel()), observe=lambda run: None)
+    with closing(workers.Workers(task, count=2, is_check=True)) as team:
+        list(team.reports([0]))
+        team.run_ahead([1, 2])
+        assert seeds_given == [1, 2]
+        assert not any(report.run for report in team.reports([1, 2]))
 
 
 @pytest.mark.parametrize(

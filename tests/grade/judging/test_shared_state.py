@@ -13,6 +13,7 @@ from labkit.grade.judging.grader import grade
 from labkit.grade.sandboxing.sandbox import NO_SANDBOX, Sandbox
 from tests.grade import echo
 from tests.harness.audit import sampled
+from tests.harness.pool import workers_at_once
 from tests.harness.suites import LABS, lab_suite
 
 IMPORTS = "import dataclasses, enum, functools, itertools, logging, queue, random, re, time\n"
@@ -90,6 +91,22 @@ def test_a_long_failing_run_is_watched_only_at_first_but_a_late_change_is_named(
 
     restored = "X.append(1); self.after(0, X.clear); return Answer(n=-9)"
     assert not echo.checked(solution("X = []", restored), seed=0).texts("note")
+
+
+@pytest.mark.usefixtures("echo_course", "subprocesses")
+@pytest.mark.parametrize("count", ["1", "2"])
+def test_a_variable_that_one_scripted_run_changes_has_the_same_effect_with_workers(
+    monkeypatch, count: str
+) -> None:
+    monkeypatch.setenv("LABKIT_WORKERS", count)
+    statement = (
+        "if msg.items[0].n == 1: X.append(1)\n"
+        "        if msg.items[0].n == 103 and X: return Answer(n=-9)"
+    )
+    with workers_at_once():
+        result = echo.checked(solution("X = []", statement))
+    assert [part.name for part in result.failed_parts] == ["adversary"]
+    assert "outside its nodes: `X`. " in result.texts("note")[0]
 
 
 @pytest.mark.usefixtures("echo_course")
