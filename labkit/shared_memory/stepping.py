@@ -48,10 +48,10 @@ def stepped_by_hand(program: Any) -> type[Process]:
             self._held_request = None
 
         @on(Response)
-        def _on_response(self, msg: Response, sender: str) -> None:
+        def _labkit_on_response(self, msg: Response, sender: str) -> None:
             if self.next not in (REMAINDER, CRITICAL):
                 has_result = self._is_reading or msg.value is not None
                 self.taken_steps.append((self.next, repr(msg.value) if has_result else ""))
-            super()._on_response(msg, sender)
+            super()._labkit_on_response(msg, sender)
 
     return Stepped
