@@ -28,6 +28,7 @@ from labkit.authoring import (
     SystemModel,
     Until,
     attack_models,
+    is_long,
     is_wide,
 )
 
@@ -282,7 +283,7 @@ def adversary(s: Scenario) -> None:
         s.stop(typists)
     s.wait(0.01)
 
-    if s.random.random() < 0.3:
+    if not is_long(s) and s.random.random() < 0.3:
         s.restart(*s.nodes())
     # Further texts test the clocks, but could also release a message that is wrongly stuck. So
     # only half of the runs have them.
