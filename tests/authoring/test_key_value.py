@@ -1,6 +1,7 @@
 """The shared key-value workload, and the diagnoses of its linearizability rule."""
 
 from functools import partial
+from itertools import islice
 from typing import Any
 
 import pytest
@@ -207,3 +208,9 @@ def test_a_pending_put_explains_a_missing_write_only_if_the_reply_shows_it(answe
     ]
     anomaly = key_value.find_anomaly(calls, calls[-1])
     assert (anomaly and anomaly.kind) == kind
+
+
+def test_the_keys_differ_and_contain_the_usual_separators() -> None:
+    keys = list(islice(key_value.key_names(), 20))
+    assert len(set(keys)) == 20
+    assert set(":/.-_,| ") <= set("".join(keys))

@@ -83,7 +83,8 @@ def attack_phases(s: Scenario, model: SystemModel, seconds: float) -> Generator[
 
     s.stop(faults)
     if isinstance(nemesis, Delays) and s.now < end:
-        for envelope in s.in_flight(where=lambda sent: sent.time + model.max_latency < s.now):
+        nodes = s.nodes(*nemesis.of)
+        for envelope in s.in_flight(where=lambda sent: chains.is_between(sent, nodes)):
             s.deliver(envelope)
     s.repair()
 
