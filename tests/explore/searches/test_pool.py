@@ -14,7 +14,7 @@ from contextlib import closing
 import psutil
 import pytest
 
-from labkit import Node
+from labkit import Cluster, Message, Node
 from labkit.engine.trace.trace import Trace
 from labkit.explore import Experiment, SystemModel, explore
 from labkit.explore.searches import pool, workers
@@ -212,6 +212,53 @@ def test_the_workers_of_a_check_have_the_hash_seed_of_the_kernel(seeds_given, mo
         _, *reports = team.reports(range(5))
     command = [sys.executable, "-c", "print(hash('text'))"]
     assert {report.observation for report in reports} == {int(subprocess.check_output(command))}
+
+
+def test_the_workers_of_a_check_do_not_repeat_a_failing_run(seeds_given):
+    class Retry(Message):
+        pass
+
+    class Mistaken(Node):
+        def start(self):
+            self.send(self.id, Retry())
+            self.start()  # How far this gets depends on the depth of the caller's stack.
+
+    def build(seed, **options):
+        return Cluster(Mistaken if seed == 0 else Node, seed=seed, **options)
+
+    task = SeedTask(Experiment(build, model=SystemModel()), observe=lambda run: None)
+    with closing(workers.Workers(task, count=2, is_check=True)) as team:
+        failing, *_ = [*team.reports([0]), *team.reports([1, 2])]
+    assert failing.summary.violation is not None
+    assert (team.notes, seeds_given) == ([], [2])
+
+
+def test_without_a_hash_seed_the_workers_of_a_check_repeat_even_a_slow_run(
+    seeds_given, monkeypatch
+):
+    class Unordered(Node):
+        def start(self):
+            self.order = list({f"item {number}" for number in range(20)})
+
+    monkeypatch.delenv("PYTHONHASHSEED", raising=False)
+    monkeypatch.setattr(workers, "MAX_SECONDS_PER_REPEATED_RUN", -1)
+    task = SeedTask(Experiment(Unordered, model=SystemModel()), observe=lambda run: None)
+    with closing(workers.Workers(task, count=2, is_check=True)) as team:
+        list(team.reports(range(3)))
+    assert "order of a set of strings" in "".join(team.notes)
+
+
+def test_a_check_gets_more_workers_when_it_reaches_a_longer_part(seeds_given, monkeypatch):
+    # Each run is expected to keep one worker busy, however short the runs so far have been.
+    monkeypatch.setattr(workers, "MIN_SECONDS_PER_RUN_OF_CHECK", 1_000)
+    monkeypatch.setattr(workers, "MIN_SECONDS_PER_WORKER", 1_000)
+    task = SeedTask(Experiment(Node, model=SystemModel()), observe=lambda run: None)
+    sizes = []
+    with closing(workers.Workers(task, count=3, is_check=True)) as team:
+        for seeds in (range(3), range(3, 9)):
+            list(team.reports(seeds))
+            sizes.append(team._team.size)
+    assert sizes == [2, 3]
 
 
 def test_workers_go_on_with_later_runs(seeds_given):
