@@ -6,6 +6,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import patch
 
 import click
 import pytest
@@ -15,6 +16,7 @@ from labkit.authoring.labs import load
 from labkit.catalog import Lab, cells, import_file
 from labkit.course import check
 from labkit.course.notebook import kept_code, terminal
+from labkit.course.notebook.judging import Judging
 from labkit.course.program import source_file
 from labkit.course.program.assembly import read_notebook, saved_program
 from labkit.explore.runs.repeatability import HASH_SEED
@@ -112,6 +114,14 @@ def test_a_failure_is_printed_before_the_other_parts_are_judged(student, monkeyp
     assert {"lean", "steady"} & set(later_entries)
     evidence = next(line for line in first_text.splitlines() if "n1" in line)
     assert not any(evidence in text for text in later_entries)
+
+
+def test_workers_begin_the_adversary_while_a_missed_cost_is_traced(student: Student) -> None:
+    write("quiet costly")
+    with patch.object(Judging, "run_ahead") as run_ahead:
+        result = labkit("check", "first")
+    run_ahead.assert_called_once_with(["adversary"])
+    assert "Violated: Costly" in result.output
 
 
 @pytest.mark.parametrize("bugs", [(), ("safe wrong",), ("lean costly", "quiet wrong")])
