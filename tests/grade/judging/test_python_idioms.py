@@ -4,12 +4,14 @@ import pytest
 
 from labkit import Cluster
 from labkit.authoring.mutation import MutationSuite
+from labkit.course.notebook.lab_task import PartRun
 from labkit.course.program.answer import run_program
 from labkit.course.program.assembly import Program
 from labkit.explore.scenarios.requests import request
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from tests.grade.echo import SOLUTION, checked, graded, wrong
+from tests.harness.pool import workers_at_once
 
 pytestmark = pytest.mark.usefixtures("echo_course", "slow")
 
@@ -47,6 +49,20 @@ def test_a_hidden_exception_is_shown_with_its_line_and_costs_nothing(solution, s
     assert str(result).count("in prepare: `self.pik()`") == 1
     assert "in prepare: <code>self.pik()</code>" in result._repr_mimebundle_()["text/html"]
     assert "in prepare: <code>self.pik()</code>" in page
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_a_hidden_exception_in_the_run_of_a_worker_is_shown(monkeypatch):
+    monkeypatch.setenv("LABKIT_WORKERS", "2")
+    hiding_in_one_run = SOLUTION.replace(
+        "        return await",
+        "        if msg.n == 107:\n            await self.hide()\n        return await",
+    )
+    with workers_at_once() as runs_given:
+        result = checked(hiding_in_one_run + HIDING.replace("start", "hide"))
+    (note,) = result.texts("note")
+    assert result.passed and "in prepare: `self.pik()`" in note
+    assert PartRun("adversary", seed=7) in runs_given
 
 
 @pytest.mark.usefixtures("sandbox")
