@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from labkit.engine.data.given_names import WithWrittenName, written_name
 from labkit.engine.data.values import plain
 
 
@@ -27,9 +28,12 @@ def inner_message(message: Any, part: str | None) -> Any:
     if not part:
         return message
     data = plain(message)
-    if isinstance(data, dict) and "$" in data:
-        return data | {"$": inner(data["$"], part)}
-    return data
+    if not (isinstance(data, dict) and "$" in data):
+        return data
+    inner_data = data | {"$": inner(data["$"], part)}
+    if written_name(message) != data["$"]:
+        return WithWrittenName(inner_data, inner(written_name(message), part))
+    return inner_data
 
 
 def with_inner_fields(state: Mapping[str, Any]) -> dict[str, Any]:

@@ -156,6 +156,14 @@ def test_a_picture_has_the_written_names_and_its_trace_is_judged_as_before() -> 
         assert "n2 receives Left from n1" in transcript(run)
 
 
+def test_a_node_that_is_drawn_as_its_part_is_captioned_with_the_written_names() -> None:
+    header = "class Echo(Node):"
+    cluster = notebook_cluster(SUBCLASSES.replace(header, header + "\n    drawn = {'part': 'log'}"))
+    ask(cluster)
+    for run in (cluster.trace, cluster.trace.document()):
+        assert "c1 receives the reply Louder" in transcript(run)
+
+
 @pytest.mark.usefixtures("echo_course", "slow")
 def test_a_failure_shows_the_written_names_except_on_the_projector() -> None:
     solution = echo.wrong("True").replace("Answer(", "Zebra(")
