@@ -9,15 +9,14 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import Callable, Collection, Hashable, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterator
 from functools import cached_property
-from types import FrameType, FunctionType
+from types import FrameType
 from typing import Any
 
 from labkit.engine.data.advice import advice_for
-from labkit.engine.data.freezing import frames
 from labkit.engine.data.shortening import shorten
-from labkit.engine.data.tracebacks import is_hidden, program_stack
+from labkit.engine.data.tracebacks import program_stack
 from labkit.engine.data.values import without_addresses
 from labkit.engine.runtime import arguments
 from labkit.errors import RemoteError
@@ -38,40 +37,21 @@ class TaskFailure:
         error: The exception.
         node: The id of the task's node.
         time: The virtual time in seconds.
-        callback: The callback of a `wait`, `gather` or `as_completed` on the task, if any.
         node_object_ids: As for `advice_for`.
     """
 
     def __init__(
-        self,
-        error: BaseException,
-        *,
-        node: str,
-        time: float,
-        callback: Callable[..., Any] | None,
-        node_object_ids: Collection[int],
+        self, error: BaseException, *, node: str, time: float, node_object_ids: Collection[int]
     ):
         self.node = node
         self.time = time
+        # A correct program may crash while it waits, or stop waiting at the first refusal.
+        is_failed_call = isinstance(error, TimeoutError | RemoteError)
+        self.may_be_harmless = is_failed_call or _is_own_class(type(error))
         self._exception = error
         self._traceback = error.__traceback__
         self._node_object_ids = node_object_ids
         self._was_requested = False
-        self._is_failed_call = isinstance(error, TimeoutError | RemoteError)
-        self._is_expected = self._is_failed_call or _is_own_class(type(error))
-        self._wait: Any = None  # the future of a `wait` for the task
-        self._gather: Any = None  # that of a `gather` which returns the exception as a result
-        self._note_awaiter(_closure_of(callback))
-
-    def _note_awaiter(self, variables: Mapping[str, Any]) -> None:
-        """Read the variables of asyncio's callback, since no interface says who awaits a task."""
-        if "waiter" in variables:
-            future = self._wait = variables["waiter"]
-        elif variables.get("return_exceptions"):
-            future = self._gather = variables["outer"]
-        else:
-            return
-        self._is_expected = self._is_expected or _looks_for(type(self._exception), future)
 
     @property
     def origin(self) -> tuple[Any, ...]:
@@ -81,25 +61,18 @@ class TaskFailure:
 
     def note_request(self, caller: FrameType) -> None:
         """Note that a frame has called the task's method `exception`."""
-        if caller.f_globals is vars(asyncio.tasks):  # It may have begun to wait after the failure.
-            self._note_awaiter(caller.f_locals)
-        else:
+        if caller.f_globals is not vars(asyncio.tasks):
+            self._was_requested = True
+        elif self.may_be_harmless and caller.f_locals.get("return_exceptions"):
+            # What becomes of `gather`'s results cannot be observed. The other exceptions do not
+            # count, because `isinstance(result, Exception)` discards a misspelt name with the rest.
             self._was_requested = True
 
     @property
     def is_hidden(self) -> bool:
         """Whether the program has not retrieved it."""
         was_raised_again = self._exception.__traceback__ is not self._traceback
-        # What becomes of `gather`'s results cannot be observed. A test such as
-        # `isinstance(result, Exception)` discards a misspelt name together with the timeouts.
-        is_expected_result = self._is_expected and self._gather is not None and self._gather.done()
-        return not (self._was_requested or was_raised_again or is_expected_result)
-
-    @property
-    def may_be_harmless(self) -> bool:
-        # A correct program may crash while it waits, or stop waiting at the first refusal.
-        is_ignored = self._wait is not None and self._wait.done()
-        return self._is_failed_call or (self._is_expected and not is_ignored)
+        return not (self._was_requested or was_raised_again)
 
     @cached_property
     def error(self) -> str:
@@ -120,39 +93,9 @@ def _for_report(text: str) -> str:
     return shorten(arguments.text(text), _MAX_TEXT_CHARACTERS)
 
 
-def _closure_of(function: Any) -> dict[str, Any]:
-    """Return the variables that a nested function shares, or {} for any other value."""
-    if not isinstance(function, FunctionType) or function.__closure__ is None:
-        return {}
-    cells = zip(function.__code__.co_freevars, function.__closure__, strict=True)
-    return {name: cell.cell_contents for name, cell in cells}
-
-
 def _is_own_class(kind: type) -> bool:
     package, _, _ = kind.__module__.partition(".")
     return package not in _LIBRARIES
-
-
-def _looks_for(kind: type, future: Any) -> bool:
-    """Return whether the code that awaits a future looks for exceptions of a class."""
-    # as in `isinstance(result, ValueError)` and `task.exception()`
-    signs = {base.__name__ for base in kind.__mro__ if base not in Exception.__mro__} | {
-        "exception"
-    }
-    return any(not signs.isdisjoint(names) for names in _names_of_awaiters(future))
-
-
-def _names_of_awaiters(future: Any) -> Iterator[tuple[str, ...]]:
-    """Yield the names that occur in each of the program's functions that await a future."""
-    for wakeup, _ in future._callbacks or ():  # noqa: SLF001
-        task = getattr(wakeup, "__self__", None)
-        if isinstance(task, asyncio.Task):
-            codes = [frame.f_code for frame, _ in frames(task.get_coro())]
-            for code in codes:
-                if not is_hidden(code.co_filename):
-                    yield code.co_names
-                    # Before Python 3.12, a comprehension is a function of its own.
-                    yield from (getattr(constant, "co_names", ()) for constant in code.co_consts)
 
 
 class TaskFailures:

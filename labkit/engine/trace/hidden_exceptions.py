@@ -85,8 +85,8 @@ def _describe(exception: HiddenException) -> str:
             f"{ending}{place}. Nothing retrieved that exception, which is harmless unless the task "
             "should have gone on."
         )
-    advice = f" {exception.advice}." if exception.advice else ""
+    advice = exception.advice or "If you expect it, catch it inside the task"
     return (
-        f"{ending}{place}. asyncio has hidden that exception: `wait`, `gather` and `as_completed` "
-        f"do not raise every exception of their tasks.{advice}"
+        f"{ending}{place}. Nothing has caught that exception, and asyncio's `wait`, `gather` and "
+        f"`as_completed` do not raise every exception of their tasks. {advice}."
     )

@@ -112,6 +112,14 @@ def test_a_run_warns_once_of_a_hidden_exception(main, capsys):
     assert "`self.pick`" in warning
 
 
+def test_a_warning_says_how_to_handle_an_expected_exception(capsys):
+    async def main(node):
+        await asyncio.gather(node.fail(ValueError("no")), return_exceptions=True)
+
+    run(main)
+    assert "catch it inside the task" in capsys.readouterr().err
+
+
 async def await_in_turn(node):
     for task in tasks(node.ask(0.2), node.ask(0.1)):
         with suppress(TimeoutError):
@@ -162,11 +170,6 @@ async def gather_after_the_timeout(node):
     await asyncio.gather(*started, return_exceptions=True)
 
 
-async def gather_and_look_for_the_class(node):
-    results = await asyncio.gather(node.misspelt(), return_exceptions=True)
-    node.count = sum(isinstance(result, AttributeError) for result in results)
-
-
 async def gather_and_raise(node):
     (result,) = await asyncio.gather(node.misspelt(), return_exceptions=True)
     with suppress(Exception):
@@ -185,7 +188,6 @@ async def gather_and_raise(node):
         catch_from_a_group,
         gather_expected_results,
         gather_after_the_timeout,
-        gather_and_look_for_the_class,
         gather_and_raise,
     ],
 )
@@ -209,7 +211,7 @@ async def stop_at_the_first_refusal(node):
 
 
 async def still_wait_for_the_others(node):
-    done, _ = await asyncio.wait(tasks(node.fail(ValueError()), node.sleep(9)))
+    done, _ = await asyncio.wait(tasks(node.fail(Refused()), node.sleep(9)))
     node.errors = [task.exception() for task in done]
 
 
