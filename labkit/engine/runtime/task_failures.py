@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Collection, Hashable, Iterator
+from contextlib import suppress
 from functools import cached_property
 from types import FrameType
 from typing import Any
@@ -76,7 +77,9 @@ class TaskFailure:
 
     @cached_property
     def error(self) -> str:
-        text = f"{type(self._exception).__name__}: {self._exception}".removesuffix(": ")
+        text = type(self._exception).__name__
+        with suppress(Exception):  # A fault in the program's `__str__` must not cost it points.
+            text = f"{text}: {self._exception}".removesuffix(": ")
         return _for_report(without_addresses(text))
 
     @cached_property

@@ -59,6 +59,17 @@ def test_the_grader_does_not_mention_an_exception_that_is_retrieved_later():
 
 
 @pytest.mark.usefixtures("sandbox")
+def test_a_hidden_exception_that_cannot_be_printed_costs_nothing():
+    refused = """
+class Refused(Exception):
+    def __str__(self):
+        return 404
+"""
+    program = refused + SOLUTION + HIDING.replace("self.pik()", "raise Refused")
+    assert checked(program).score == graded(program)[0].score == 4
+
+
+@pytest.mark.usefixtures("sandbox")
 def test_pickle_and_postponed_annotations_work_everywhere():
     program = BOX + SOLUTION + PICKLING
     assert checked(program).score == graded(program)[0].score == 4
