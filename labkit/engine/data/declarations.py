@@ -12,7 +12,7 @@ import enum
 import types
 import typing
 from collections.abc import Callable, Iterator
-from functools import partial
+from functools import cache, partial
 from typing import Any, NoReturn
 
 import msgspec
@@ -88,6 +88,7 @@ def copier(hint: Any, enclosing: dict[Any, Copier] | None = None) -> Copier:
     return lambda value: copy(value) if isinstance(value, kind) else convert(value)
 
 
+@cache
 def field_converters(kind: type) -> dict[str, Copier]:
     """Return a function for each field of a record, which gives a value the field's declared type.
 

@@ -37,12 +37,19 @@ def given_namespace(cells: Cells) -> dict[str, Any]:
     try:
         for name, source in cells:
             exec(compile(source, name, "exec", dont_inherit=True), namespace)
-        for value in namespace.values():
-            if isinstance(value, type) and value.__module__ == "given":
-                if issubclass(value, Message):
-                    is_flat[value]  # This resolves the annotations while the module is there.
-                # Exported tests mention the module, and must read as they do in the notebook.
-                value.__module__ = "__main__"
+        classes = [
+            value
+            for value in namespace.values()
+            if isinstance(value, type) and value.__module__ == "given"
+        ]
+        for cls in classes:
+            if issubclass(cls, Message):
+                # These two resolve the annotations while the module is there, and are cached.
+                is_flat[cls]
+                declarations.field_converters(cls)
+        for cls in classes:
+            # Exported tests mention the module, and must read as they do in the notebook.
+            cls.__module__ = "__main__"
     finally:
         del sys.modules["given"]
     return namespace
@@ -63,18 +70,13 @@ def convert_fields(request: Message, cells: Cells) -> None:
 
     For example, the int 20 becomes 20.0 in a field of type `float`.
     """
-    for name, convert in _field_converters(type(request).__name__, cells).items():
+    given_class = given_namespace(cells).get(type(request).__name__)
+    if not (isinstance(given_class, type) and issubclass(given_class, Message)):
+        return
+    for name, convert in declarations.field_converters(given_class).items():
         if name in request.__struct_fields__:
             value = convert(getattr(request, name))
             msgspec.structs.force_setattr(request, name, value)
-
-
-@functools.lru_cache(maxsize=256)
-def _field_converters(class_name: str, cells: Cells) -> dict[str, declarations.Copier]:
-    given_class = given_namespace(cells).get(class_name)
-    if not (isinstance(given_class, type) and issubclass(given_class, Message)):
-        return {}
-    return declarations.field_converters(given_class)
 
 
 class GivenProcess(Process):

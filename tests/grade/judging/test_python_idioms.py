@@ -83,9 +83,14 @@ def test_pickle_and_postponed_annotations_work_everywhere():
 GIVEN = """
 from labkit import Message, Node, on
 
+Limits = dict[str, list[float | None]]
+
 class Slow(Message):
     times: float
-    limits: dict[str, list[float | None]]
+    limits: Limits
+
+class Batch(Message):
+    requests: list[Slow]
 """
 OWN = """
 class Slow(Slow):
@@ -98,12 +103,13 @@ class Worker(Node):
 """
 
 
-def test_an_int_in_a_float_field_of_a_request_gives_the_same_digest(sandbox):
+@pytest.mark.parametrize("header", ["", "from __future__ import annotations"])
+def test_an_int_in_a_float_field_of_a_request_gives_the_same_digest(sandbox, header):
     def digest(cluster):
         cluster.client("c1").call("n1", request(cluster, "Slow", times=20, limits={"a": [1, None]}))
         return cluster.trace.digest()
 
-    cells = [("given", GIVEN), ("cell", OWN)]
+    cells = [("given", header + GIVEN), ("cell", OWN)]
     find = run_program(Program(cells))
     with Child(cells, ["Worker"], sandbox, given=["given"]) as child:
         child.load()
