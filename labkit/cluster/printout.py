@@ -27,7 +27,7 @@ class Line(msgspec.Struct):
     Attributes:
         count: The number of events that had been recorded when the line began.
         time: The virtual time.
-        node: The id of the node.
+        node: The id of the node, or "" for a warning of labkit's.
         text: The text, which ends with "…" if it was too long.
         omitted: How many lines the node printed right after this one that are not kept.
     """
@@ -58,6 +58,7 @@ class Printout:
         self._writer: tuple[Process, float] | None = None  # who wrote last, and when
         self._room = 0  # for further lines of that writer
         self._is_mid_line = False
+        self._warnings: set[str] = set()
 
     def since(self, number: int) -> list[Line]:
         """Return the lines that are kept, from the one with this `number` on."""
@@ -78,6 +79,17 @@ class Printout:
             self._is_mid_line = False
         if rest:
             self._add_to_line(process, rest)
+
+    def add_warnings(self, now: float) -> None:
+        """Add a line at the virtual time `now` for each new exception that asyncio has hidden."""
+        for warning in self._trace.hidden_exceptions.warnings():
+            if warning not in self._warnings:
+                self._warnings.add(warning)
+                self._writer = None
+                self.writes += 1
+                self.end += 1
+                text = f"Warning: {warning}"
+                self.lines.append(Line(count=len(self._trace), time=now, node="", text=text))
 
     def _add_to_line(self, process: Process, piece: str) -> None:
         if not self._is_mid_line:

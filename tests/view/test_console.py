@@ -127,6 +127,24 @@ def test_a_line_has_its_node_and_time_and_only_a_cell_prints_it_too(notebook, ca
     ]
 
 
+def test_an_exception_that_asyncio_hides_is_shown_once(notebook):
+    hiding = """
+import asyncio
+class Store(Base):
+    async def start(self):
+        await asyncio.wait([asyncio.create_task(self.prepare())])
+    async def prepare(self):
+        await self.sleep(0.5)
+        self.pik()
+"""
+    notebook.run(hiding, CREATE + "cluster.view()")
+    for seconds in (1, 2):
+        notebook.ask("step", to=seconds)
+        (warning,) = notebook.texts()
+        assert warning.startswith("Warning: At 0.500 s, a task of n1 ended with AttributeError")
+        assert "`self.pik()`" in warning
+
+
 def test_output_from_before_the_view_is_shown_or_said_to_be_missing(notebook):
     notebook.run(CREATE, "cluster.run(2)", SHOW)
     assert notebook.texts() == ["up", "up"]
