@@ -75,6 +75,17 @@ def test_the_grader_does_not_mention_an_exception_that_is_retrieved_later():
 
 
 @pytest.mark.usefixtures("sandbox")
+def test_a_hidden_exception_that_cannot_be_printed_costs_nothing():
+    refused = """
+class Refused(Exception):
+    def __str__(self):
+        return 404
+"""
+    program = refused + SOLUTION + HIDING.replace("self.pik()", "raise Refused")
+    assert checked(program).score == graded(program)[0].score == 4
+
+
+@pytest.mark.usefixtures("sandbox")
 def test_pickle_and_postponed_annotations_work_everywhere():
     program = BOX + SOLUTION + PICKLING
     assert checked(program).score == graded(program)[0].score == 4
@@ -88,9 +99,14 @@ def test_pickle_and_postponed_annotations_work_everywhere():
 GIVEN = """
 from labkit import Message, Node, on
 
+Limits = dict[str, list[float | None]]
+
 class Slow(Message):
     times: float
-    limits: dict[str, list[float | None]]
+    limits: Limits
+
+class Batch(Message):
+    requests: list[Slow]
 """
 OWN = """
 class Slow(Slow):
@@ -103,12 +119,13 @@ class Worker(Node):
 """
 
 
-def test_an_int_in_a_float_field_of_a_request_gives_the_same_digest(sandbox):
+@pytest.mark.parametrize("header", ["", "from __future__ import annotations"])
+def test_an_int_in_a_float_field_of_a_request_gives_the_same_digest(sandbox, header):
     def digest(cluster):
         cluster.client("c1").call("n1", request(cluster, "Slow", times=20, limits={"a": [1, None]}))
         return cluster.trace.digest()
 
-    cells = [("given", GIVEN), ("cell", OWN)]
+    cells = [("given", header + GIVEN), ("cell", OWN)]
     find = run_program(Program(cells))
     with Child(cells, ["Worker"], sandbox, given=["given"]) as child:
         child.load()
