@@ -218,3 +218,37 @@ def test_only_a_partition_that_blocks_both_directions_is_drawn_as_a_wall(one_way
     cluster.partition(["n1"], ["n2"], one_way=one_way)
     cluster.run(0.2)
     assert bool(diagram_of(cluster).walls) != one_way
+
+
+@pytest.mark.parametrize(
+    ("inject", "repair", "row"),
+    [
+        (
+            lambda c: c.partition(["n1"], ["n2", "n3"]),
+            Cluster.heal,
+            "for 20 s, n1 is cut off from n2 and n3",
+        ),
+        (
+            lambda c: c.crash("n2"),
+            lambda c: c.restart("n2"),
+            "n2 restarts, after it has been down for 20 s",
+        ),
+        (
+            lambda c: c.delay("n1", "n2", "Beat", seconds=20.0),
+            lambda c: None,
+            "the network delays Beat from n1 to n2 by 20 s",
+        ),
+    ],
+)
+@pytest.mark.usefixtures("slow")
+def test_a_long_fault_is_shown_with_its_length_among_many_later_ones(inject, repair, row):
+    cluster = Cluster(Stubborn, size=3)
+    cluster.run(0.051)
+    inject(cluster)
+    cluster.run(20.0)
+    repair(cluster)
+    for _ in range(5):
+        cluster.run(1.0)
+        cluster.restart("n3")
+    cluster.run(0.1)
+    assert row in fault_rows(cluster)
