@@ -51,7 +51,10 @@ def _check_reported(past: Past, result: Envelope) -> Violation | None:
 
 def finishes(seconds: float) -> Rule:
     """Return the rule that the job ends in time, whatever faults the scenario injects."""
-    statement = f"The client gets a `Result` within {seconds:g} s of its first `Run`."
+    statement = (
+        f"The client gets a `Result` within {seconds:g} s of its first `Run`. The scripted faults "
+        "are short enough for that."
+    )
     return _progress(statement, Past.after, seconds, f"after {seconds:g} s")
 
 

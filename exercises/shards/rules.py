@@ -29,6 +29,7 @@ from labkit.authoring import (
     describe_value,
     hash_key,
     id_list,
+    key_value,
     nested_values,
 )
 
@@ -112,7 +113,7 @@ def describe_request(call: Call) -> str:
     """Name a user's request, as in "ann's Get(pears)" or "ann's transaction 2"."""
     if call.kind == "Transact":
         return f"{call.client}'s transaction {call.request['serial']}"
-    return f"{call.client}'s {call.kind}({call.request['key']})"
+    return f"{call.client}'s {call.kind}({key_value.describe_key(call.request['key'])})"
 
 
 # --- the controller

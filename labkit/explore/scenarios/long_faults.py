@@ -8,7 +8,7 @@ counters. So the fault is aimed at a message, whose sender then waits in vain.
 | nemesis      | narrow                           | wide                                     |
 |--------------|----------------------------------|------------------------------------------|
 | `Partitions` | the receiver is cut off          | all nodes are cut off from each other    |
-| `Crashes`    | the receiver is down             | all nodes but one are down               |
+| `Crashes`    | the receiver is down             | all are down, but for one that waits     |
 | `Delays`     | messages of its class come late  | all messages of that period come late    |
 
 No partition has two sides of several nodes. A server could then hear the retries of its clients and
@@ -45,7 +45,7 @@ EAGERNESS = 0.5
 # The bounds of the virtual time during which messages are held back. The upper one covers several
 # retries of a message, so that all its copies can be overtaken.
 HOLDING_SECONDS = (0.1, 1.5)
-MAX_HELD_MESSAGES = 100  # the later ones are left alone, so that the run stays cheap
+MAX_LATE_MESSAGES = 100  # the later ones are left alone, so that the run stays cheap
 # They all arrive within this virtual time before the attack ends, in a random order.
 ARRIVAL_SECONDS = 0.1
 
@@ -117,7 +117,8 @@ def _strike(
 def _survivor(s: Scenario, target: Envelope | None) -> str:
     """Choose the node that waits while all others are down.
 
-    It has the rarest class, as a coordinator among its workers has. Among equals it is the sender.
+    It has the rarest class, as a coordinator among its workers has, or a clerk among its servers.
+    Among equals it is the sender.
     """
     programs = s.cluster.programs
     class_sizes = Counter(program.__name__ for program in programs.values())
@@ -150,7 +151,7 @@ def _hold_back(
         has_kind = kind in (None, envelope.kind)
         return has_kind and envelope.id not in held_ids and chains.is_between(envelope, nodes)
 
-    while s.now < holding_end and len(held_ids) < MAX_HELD_MESSAGES:
+    while s.now < holding_end and len(held_ids) < MAX_LATE_MESSAGES:
         for envelope in s.in_flight(where=is_to_be_held):
             held_ids.add(envelope.id)
             arrival = end - rng.uniform(0, ARRIVAL_SECONDS)
