@@ -12,14 +12,14 @@ RECENT_SECONDS = 0.5  # a message that is older than this many seconds does not 
 def _cite_last(messages: list[Envelope]) -> list[Evidence]:
     """Cite the last of these messages, if there is one."""
     return [
-        cite(message, f"{message.sender} sends its {message.kind} to {message.receiver}")
+        cite(message, f"{message.sender} sends its {message.written_name} to {message.receiver}")
         for message in messages[-1:]
     ]
 
 
 def _cite_arrival(past: Past, message: Envelope, outcome: str = "") -> list[Evidence]:
     """Cite the step in which a message arrived. The `outcome` continues the sentence."""
-    text = f"{message.receiver} gets {message.sender}'s {message.kind}{outcome}"
+    text = f"{message.receiver} gets {message.sender}'s {message.written_name}{outcome}"
     return [cite(step, text) for step in past.steps(message.receiver) if step.message is message]
 
 
@@ -105,7 +105,7 @@ def _why_follows_crashed(past: Past, node: str, leader: str) -> Cause:
         f"{crash_text}, and has not replied to {node} since. What must a node do when no Pong "
         "arrives?"
     )
-    text = f"{node} sends {leader} {probes[0].kind}, which cannot be answered"
+    text = f"{node} sends {leader} {probes[0].written_name}, which cannot be answered"
     evidence = [cite(probes[0], text), *_cite_crash(past, leader, f"{leader} crashes")]
     return Cause("ignores-silence", hint, evidence)
 

@@ -99,7 +99,7 @@ def _cite_copy(past: Past, stale: StaleRead, source: Envelope, remark: str = "")
 
 def _cite_notice(past: Past, notice: Envelope) -> list[Evidence]:
     """Cite the arrival of a message that the store sent after a write had begun."""
-    return _cite_arrival(past, notice, f"the store's {notice.kind}")
+    return _cite_arrival(past, notice, f"the store's {notice.written_name}")
 
 
 def _sent_seq(message: Envelope) -> int:
@@ -218,8 +218,8 @@ def _why_old_reply_was_used(
     if source is stale.answer.cause and not is_hit(read):
         evidence = _cite_copy(past, stale, source, ", sent before this read began")
         hint = (
-            f"{read.node} answered on receiving a {source.kind} that the store had sent before the "
-            "read began. Did a lease still cover that value?"
+            f"{read.node} answered on receiving a {source.written_name} that the store had sent "
+            "before the read began. Did a lease still cover that value?"
         )
         return Cause("reply-older-than-read", hint, evidence)
 
@@ -232,10 +232,13 @@ def _why_old_reply_was_used(
         is_overtaking = _sent_seq(message) > _sent_seq(source)
         if is_overtaking and _arrival_time(message) < _arrival_time(source):
             hint = (
-                f"The {source.kind} with the old value reached {read.node} after the store's later "
-                f"{message.kind}. Does the cache notice that a message was overtaken?"
+                f"The {source.written_name} with the old value reached {read.node} after the "
+                f"store's later {message.written_name}. Does the cache notice that a message was "
+                "overtaken?"
             )
-            evidence = _cite_copy(past, stale, source, f", which sent it before the {message.kind}")
+            evidence = _cite_copy(
+                past, stale, source, f", which sent it before the {message.written_name}"
+            )
             return Cause("overtaken-reply", hint, [*evidence, *_cite_notice(past, message)])
 
     # The confirmation of the cache's own write comes too late to serve as an invalidation.
@@ -254,8 +257,8 @@ def _why_notice_had_no_effect(
     if _sent_seq(source) > _sent_seq(notice):
         evidence = _cite_copy(past, stale, source, ", which sent it during the write")
         hint = (
-            f"The store sent the old value after its {notice.kind}, while the write was under way, "
-            f"and {cache} kept it. Does the write wait for such a copy too?"
+            f"The store sent the old value after its {notice.written_name}, while the write was "
+            f"under way, and {cache} kept it. Does the write wait for such a copy too?"
         )
         return Cause("copy-during-write", hint, [*evidence, *_cite_notice(past, notice)])
 
@@ -263,7 +266,9 @@ def _why_notice_had_no_effect(
     for boot in past.boots(cache, since=_arrival_time(notice)):
         disk = Past.of(past.trace, until=boot.seq).disk[cache]
         if boot.seq < stale.answer.seq and _value_of(stale.read) in nested_values(disk):
-            hint = f"{cache} restarted after the {notice.kind}, with the old value on its disk"
+            hint = (
+                f"{cache} restarted after the {notice.written_name}, with the old value on its disk"
+            )
             return Cause("copy-on-disk", hint, [cite(boot, f"{cache} restarts"), *evidence])
     return Cause("stale", "", evidence)
 
@@ -329,7 +334,7 @@ def _why_write_is_missing(past: Past, stale: StaleRead) -> Cause | None:
             f"{value!r}, as it did {old_value!r}"
         )
         request = [message for message in arrivals if message.contains(value)][-1]
-        evidence = _cite_arrival(past, request, f"{value!r} in a {request.kind}")
+        evidence = _cite_arrival(past, request, f"{value!r} in a {request.written_name}")
         return Cause("confirmed-but-not-saved", hint, evidence)
 
     boots = [
@@ -352,7 +357,7 @@ def _why_value_returned(past: Past, stale: StaleRead, source: Envelope) -> Cause
     is_repeated = value and len(requests) > 1 and _arrival_time(requests[-1]) > stale.write.time
     if is_repeated:
         repetition = requests[-1]
-        contents = f"the old value {value!r} again, in a {repetition.kind}"
+        contents = f"the old value {value!r} again, in a {repetition.written_name}"
         evidence = _cite_arrival(past, repetition, contents) + evidence
 
     steps = [step for step in past.steps(STORE) if step.first < _sent_seq(source)]
@@ -403,10 +408,10 @@ def _why_copy_survived(past: Past, stale: StaleRead, source: Envelope) -> Cause:
     trigger = _trigger_of_write(past, stale.write)
     if trigger and trigger.sender == cache and _sent_seq(trigger) < _sent_seq(source):
         hint = (
-            f"The store applied the write on receiving a {trigger.kind} that {cache} had sent "
-            "before it got this copy. Can the store tell which copy a message is about?"
+            f"The store applied the write on receiving a {trigger.written_name} that {cache} had "
+            "sent before it got this copy. Can the store tell which copy a message is about?"
         )
-        contents = f"{cache}'s {trigger.kind}, which is older than that copy"
+        contents = f"{cache}'s {trigger.written_name}, which is older than that copy"
         evidence = _cite_arrival(past, trigger, contents) + evidence
         return Cause("stale-acknowledgement", hint, evidence)
 
@@ -430,7 +435,7 @@ def _cite_survival(past: Past, stale: StaleRead, source: Envelope) -> list[Evide
     if confirmation.time < sent_at or confirmation.seq > stale.answer.seq:
         return []
 
-    confirms = f"the store sends the {confirmation.kind} that ends the write"
+    confirms = f"the store sends the {confirmation.written_name} that ends the write"
     answers = f"{cache} answers from its copy"
     store_age = _elapsed(past, STORE, sent_at, confirmation.time)
     cache_age = _elapsed(past, cache, _arrival_time(source), stale.answer.time)
@@ -445,12 +450,14 @@ def _describe_wait(past: Past, stale: StaleRead, source: Envelope) -> str:
     cache = stale.read.node
     rule = "A write may take effect only when every copy has been dropped, or has expired"
     if trigger := _trigger_of_write(past, stale.write):
-        return f"{rule}. The store applied it on receiving {trigger.sender}'s {trigger.kind}"
+        return (
+            f"{rule}. The store applied it on receiving {trigger.sender}'s {trigger.written_name}"
+        )
 
     sent_at = (source.original or source).time
     arrived_at = _arrival_time(source)
     return (
-        f"{rule} on its cache's own clock. The last {source.kind} with the old value took "
+        f"{rule} on its cache's own clock. The last {source.written_name} with the old value took "
         f"{arrived_at - sent_at:.4f} s to reach {cache}, which still used that value "
         f"{stale.answer.time - arrived_at:.4f} s later{_describe_clocks(past, cache, sent_at)}"
     )
@@ -534,7 +541,8 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
     recently = (call.time + past.now) / 2
     for message in reversed(past.sent(STORE, since=recently)):
         if message.receiver in past.nodes and not past.connected(STORE, message.receiver):
-            fact = f"the store still sends {message.kind} to the unreachable {message.receiver}"
+            name = message.written_name
+            fact = f"the store still sends {name} to the unreachable {message.receiver}"
             hint = f"Does the write finish even if {message.receiver} never replies again?"
             return Cause("unreachable-cache", hint, [cite(message, fact)])
     return None

@@ -187,8 +187,8 @@ def cite_arrival(past: Past, knowledge: Knowledge, update: Update, node: str) ->
     for step in past.steps(node, update.call.time):
         message = step.message
         if message is not None and _may_carry(knowledge, message, update):
-            text = f"{node} gets {message.sender}'s {message.kind}, which mentions {update.element}"
-            return [cite(step, text)]
+            arrival = f"{node} gets {message.sender}'s {message.written_name}"
+            return [cite(step, f"{arrival}, which mentions {update.element}")]
     return []
 
 
@@ -210,7 +210,7 @@ def cite_shown(past: Past, read: Call, element: int) -> list[Evidence]:
                 change = f"puts {element} into" if is_returned else f"no longer has {element} in"
                 text = f"{read.node} {change} `{name}`"
                 if step.message is not None and step.message.sender in past.nodes:
-                    text += f", on receiving {step.message.sender}'s {step.message.kind}"
+                    text += f", on receiving {step.message.sender}'s {step.message.written_name}"
                 return [cite(step, text, attribute=name, key=element)]
     return []
 
@@ -308,5 +308,5 @@ def why_behind(past: Past, knowledge: Knowledge, node: str, update: Update) -> C
         f"Replicas that may know of that update have mentioned {update.element} to {node}, but no "
         "such message has arrived. Who sends the update again, how soon, and how often?"
     )
-    text = f"{last_message.sender}'s {last_message.kind} to {node} is lost"
+    text = f"{last_message.sender}'s {last_message.written_name} to {node} is lost"
     return Cause("not-repaired", hint, [cite(last_message, text)])

@@ -135,12 +135,14 @@ def _cite_message(message: Envelope) -> Evidence:
     sender = message.sender
     number = order_number(message)
     if number is None:
-        return cite(message, f"{sender} sends {message.kind} to {message.receiver}")
+        return cite(message, f"{sender} sends {message.written_name} to {message.receiver}")
     if message.kind == "Order":
         return cite(message, f"{sender} sends order {number} to {message.receiver}")
     # In a message that the learner has defined, the number may count something else.
     subject = "for order" if message.kind in ANSWERS else "with the number"
-    return cite(message, f"{sender} sends {message.receiver} {message.kind} {subject} {number}")
+    return cite(
+        message, f"{sender} sends {message.receiver} {message.written_name} {subject} {number}"
+    )
 
 
 # --- safety
@@ -160,7 +162,7 @@ def _check_tiers(past: Past, message: Envelope) -> Violation | None:
         return None
     if abs(TIERS.index(source) - TIERS.index(target)) <= 1:
         return None
-    text = f"{message.sender} sent {message.kind} directly to {message.receiver}"
+    text = f"{message.sender} sent {message.written_name} directly to {message.receiver}"
     hint = "A client sends orders to the server, and the server replies to that client"
     nodes = [message.sender, message.receiver]
     return Violation(text, nodes, hint, "bypass", evidence=[_cite_message(message)])

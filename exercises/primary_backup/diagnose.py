@@ -243,7 +243,7 @@ def _cite_change(step: Step) -> Evidence:
     message = step.message
     assert message is not None
     text = (
-        f"{step.node}, in view {step.before['view']}, acts on the {message.kind} that "
+        f"{step.node}, in view {step.before['view']}, acts on the {message.written_name} that "
         f"{message.sender} sent in view {_view_of_sender(message)}"
     )
     return cite(step, text, attribute="view")
@@ -341,15 +341,15 @@ def _why_backup_is_awaited(past: Past, view: View, diagnosis: str) -> Cause:
 
     message = settled[-1]
     has_stopped = message is sent[-1] and message.time < past.now - RETRY_SILENCE
-    text = f"{primary} still sends its backup {backup} a {message.kind}"
+    text = f"{primary} still sends its backup {backup} a {message.written_name}"
     if has_stopped:
-        text = f"{primary} sends its backup {backup} a {message.kind}, and nothing after it"
+        text = f"{primary} sends its backup {backup} a {message.written_name}, and nothing after it"
     evidence = [cite(message, text)]
 
     answers = past.sent(backup, to=primary, since=view.time)
     if later_answers := [answer for answer in answers if answer.seq > message.seq]:
         answer = later_answers[0]
-        evidence.append(cite(answer, f"{backup} then sends {primary} a {answer.kind}"))
+        evidence.append(cite(answer, f"{backup} then sends {primary} a {answer.written_name}"))
     else:
         evidence += [
             cite(step, f"{backup}, in view {step.after['view']}, does not answer it")
@@ -361,8 +361,9 @@ def _why_backup_is_awaited(past: Past, view: View, diagnosis: str) -> Cause:
         return Cause(diagnosis, evidence=evidence)
     if has_stopped:
         hint = (
-            f"{primary} has had no answer to its {message.kind}, and has sent {backup} nothing "
-            f"since {message.time:.3f} s. Does it retry until it gets an answer, or the view ends?"
+            f"{primary} has had no answer to its {message.written_name}, and has sent {backup} "
+            f"nothing since {message.time:.3f} s. Does it retry until it gets an answer, or the "
+            "view ends?"
         )
         return Cause(diagnosis, hint, evidence)
     cause = Cause(diagnosis, evidence=evidence)
@@ -378,10 +379,10 @@ def _why_retry_is_ignored(retry: Envelope, last_answer: Envelope, cause: Cause) 
         return cause
     backup = retry.receiver
     hint = (
-        f"{backup}'s answer to {retry.sender}'s {retry.kind} was lost, and it does not "
+        f"{backup}'s answer to {retry.sender}'s {retry.written_name} was lost, and it does not "
         "answer the retries. Does a duplicate get an acknowledgement too?"
     )
-    text = f"{backup} answers a {retry.kind}, but the answer is lost"
+    text = f"{backup} answers a {retry.written_name}, but the answer is lost"
     return Cause(cause.diagnosis, hint, [*cause.evidence, cite(last_answer, text)])
 
 
@@ -542,7 +543,8 @@ def _unsafe_reply(
         f"{fact} after hearing from {peer}, which was already in view {peers_view}. "
         f"{FENCING_QUESTION}"
     )
-    text = f"{peer} is in view {peers_view}, but still answers {server}'s {confirmation.cause.kind}"
+    question = confirmation.cause.written_name
+    text = f"{peer} is in view {peers_view}, but still answers {server}'s {question}"
     return Cause("old-view-confirmed", hint, [cite(confirmation, text), *evidence])
 
 
@@ -667,10 +669,12 @@ def _faulty_transfer(past: Past, write: Call, server: str, before: int) -> Cause
 
         sender = message.step.after
         source = (
-            f"the {message.kind} that {message.sender} sent in view {sender['view']}, "
+            f"the {message.written_name} that {message.sender} sent in view {sender['view']}, "
             f"when its role was {sender['role']}"
         )
-        arrival = f"{server} gets a {message.kind} from {message.sender}'s view {sender['view']}"
+        arrival = (
+            f"{server} gets a {message.written_name} from {message.sender}'s view {sender['view']}"
+        )
         if has_write(dict(step.before)):
             evidence = [cite(step, f"{arrival}, and loses that write")]
             hint = f"{server} had that write, but lost it on receiving {source}. "

@@ -295,8 +295,8 @@ def _too_much_traffic(past: Past, message: Envelope) -> Violation | None:
     exchanged = past.sent(SERVICE) + past.sent(to=SERVICE)
     largest = max(exchanged, key=lambda envelope: envelope.size)
     evidence = [
-        cite(largest, f"The largest of them, {largest.kind}, has {largest.size:,} bytes"),
-        cite(message, f"{message.sender}'s {message.kind} exceeds the limit"),
+        cite(largest, f"The largest of them, {largest.written_name}, has {largest.size:,} bytes"),
+        cite(message, f"{message.sender}'s {message.written_name} exceeds the limit"),
     ]
     nodes = [message.sender, message.receiver]
     sizes = [(time, len(encoding)) for encoding, time in send_times.items()]
@@ -335,7 +335,8 @@ def _too_many_lookups(past: Past, call: Call) -> Violation | None:
     hint = "Does the clerk remember the primary? How often does it look it up again?"
     lookups = past.sent(clerk, to=SERVICE, since=since)
     evidence = [
-        cite(lookup, f"{clerk} sends the view service {lookup.kind}") for lookup in lookups[-2:]
+        cite(lookup, f"{clerk} sends the view service {lookup.written_name}")
+        for lookup in lookups[-2:]
     ]
     amount = Amount.of_count([lookup.time for lookup in lookups], limit, "lookups")
     return Violation(text, [clerk, SERVICE], hint, "too-many", evidence=evidence, amount=amount)

@@ -63,7 +63,7 @@ def describe_entry(log: list[Any], index: int) -> str:
 def cite_change(step: Step, attribute: str, outcome: str) -> Evidence:
     """Cite a step with what began it, and with what came of it for an attribute."""
     if step.message is not None:
-        trigger = f"{step.node} gets {step.message.sender}'s {step.message.kind}"
+        trigger = f"{step.node} gets {step.message.sender}'s {step.message.written_name}"
     else:
         trigger = describe_step(step)
     return cite(step, f"{trigger}, and {outcome}", attribute=attribute)
@@ -201,7 +201,9 @@ def _names_wrong_leader(past: Past, step: Step) -> Violation | None:
         message = step.message
         if message and message.step and not message.step.interrupted:
             role = message.step.after["role"]
-            evidence.append(cite(message, f"{message.sender} sends {message.kind} as a {role}"))
+            evidence.append(
+                cite(message, f"{message.sender} sends {message.written_name} as a {role}")
+            )
         return Violation(text, [node], diagnosis="wrong", evidence=evidence)
     evidence = [
         cite_change(step, "term", f"enters term {term}"),
@@ -859,11 +861,11 @@ def _keeps_resending(past: Past, message: Envelope) -> Violation | None:
     if len(send_times) <= MAX_REPEATS:
         return None
     text = (
-        f"{follower} has {leader}'s whole log, but {leader} has sent it {message.kind} with "
-        f"{message.size:,} bytes {len(send_times)} times"
+        f"{follower} has {leader}'s whole log, but {leader} has sent it {message.written_name} "
+        f"with {message.size:,} bytes {len(send_times)} times"
     )
     evidence = [
-        cite(message, f"{leader} sends {follower} {message.kind} once more"),
+        cite(message, f"{leader} sends {follower} {message.written_name} once more"),
         *cite_stall(past, leader, kind=message.kind, to=follower),
     ]
     amount = Amount.of_count(send_times, MAX_REPEATS, "copies")

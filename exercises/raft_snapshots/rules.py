@@ -295,7 +295,7 @@ def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement 
 
 def _describe_position(message: Envelope) -> str:
     """Say which place in its sender's log a message is about."""
-    sending = f"{message.sender} sends {message.receiver} {message.kind}"
+    sending = f"{message.sender} sends {message.receiver} {message.written_name}"
     if message.kind == "AppendEntries":
         return f"{sending} with the previous index {message['previous_index']}"
     return f"{sending} with the last index {message['last_index']} of term {message['last_term']}"
@@ -321,7 +321,7 @@ def _misstates_log(past: Past, message: Envelope) -> Violation | None:
     # The step may have sent the message first, and changed its log afterwards.
     if step.cause != "boot" and step.changed and not _misstatement(past, message, step.before):
         return None
-    text = f"{message.sender}'s {message.kind} to {message.receiver} {misstatement.text}"
+    text = f"{message.sender}'s {message.written_name} to {message.receiver} {misstatement.text}"
     evidence = [
         cite(message, _describe_position(message), attribute="log"),
         *_cite_rejection(step),

@@ -256,11 +256,11 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
 def _why_reply_is_ignored(reply: Envelope, last_attempt: Envelope) -> Cause:
     """Explain why a request is still pending, although a reply to it has arrived."""
     client = last_attempt.sender
-    fact = f"The server's {reply.kind} reaches {reply.receiver}, but the user gets no reply"
+    fact = f"The server's {reply.written_name} reaches {reply.receiver}, but the user gets no reply"
     hint = ""
     if reply.receiver == client and reply.delivered and last_attempt.time > reply.delivered:
         hint = (
-            f"{client} has received a {reply.kind}, and still sends the request again. "
+            f"{client} has received a {reply.written_name}, and still sends the request again. "
             "What ends its retries?"
         )
     return Cause("reply-ignored", hint, [cite(reply, fact)])

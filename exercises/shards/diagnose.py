@@ -269,7 +269,7 @@ def _describe_holding(step: Step, shard: int) -> str:
     if step.cause == "boot":
         return f"{step.node} starts {'with' if has_shard else 'without'} shard {shard}"
     action = f"adds shard {shard} to" if has_shard else f"removes shard {shard} from"
-    trigger = f"gets {step.message.kind}, and " if step.message else ""
+    trigger = f"gets {step.message.written_name}, and " if step.message else ""
     return f"{step.node} {trigger}{action} its `stores`"
 
 

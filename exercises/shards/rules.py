@@ -646,5 +646,5 @@ def cite_last_transfer(past: Past, server: str, shard: int) -> list[Evidence]:
     if not transfers:
         return []
     transfer = transfers[-1]
-    text = f"{server} sends {transfer.kind}, with {KEYS[shard]!r}, to {transfer.receiver}"
+    text = f"{server} sends {transfer.written_name}, with {KEYS[shard]!r}, to {transfer.receiver}"
     return [cite(transfer, text), *cite_stall(past, transfer)[:2]]

@@ -9,6 +9,7 @@ from dataclasses import replace
 from labkit.check import Envelope, Evidence, Past, Rule, Violation, cite, first_violation
 from labkit.check.runs.steps import kind_of
 from labkit.cluster import Cluster
+from labkit.engine.data.given_names import written_name
 from labkit.engine.data.tracebacks import definition_of, enclosing_loops, label_of, stack_in
 from labkit.engine.trace.descriptions import describe
 from labkit.engine.trace.trace import Event, Trace
@@ -160,10 +161,11 @@ def _message_storm(trace: Trace) -> Violation:
     (node, kind), send_count = send_counts.most_common(1)[0]
     sends = [event for event in trace.select("send", node=node) if kind_of(event.data) == kind]
     event = sends[:STORM_THRESHOLD][-1]
-    message = f"{node} sent {send_count:,} {kind} messages within {trace.now:.2f} s"
+    name = written_name(event.data)
+    message = f"{node} sent {send_count:,} {name} messages within {trace.now:.2f} s"
     shown_sends = sends[:STORM_THRESHOLD]
     evidence = [
-        cite(send, f"{node} sends its {kind} number {number}, to {send.peer}")
+        cite(send, f"{node} sends its {name} number {number}, to {send.peer}")
         for number, send in enumerate(shown_sends, start=1)
     ]
     hint = _storm_hint(Past.of(trace, until=event.seq).sent(node, kind))
