@@ -42,7 +42,7 @@ def source() -> str:
             "FAULTS", "Record<Action, {target: string, event: EventKind, verb: string}>", faults
         ),
         _constant("BUTTONS", f"{button_type}[]", buttons),
-        _constant("EVENT_TEXTS", f"Record<{_union(texts)}, string>", texts),
+        _constant("EVENT_TEXTS", "Partial<Record<EventKind, string>>", texts),
         _constant("SIGNS", "Partial<Record<EventKind, string>>", kinds.SIGNS),
         _constant("PAUSED_AFTER", "Partial<Record<EventKind, boolean>>", kinds.PAUSED_AFTER),
         _constant("HEALED_SETTINGS", "Record<string, boolean>", kinds.HEALED_SETTINGS),

@@ -6,19 +6,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit.engine.data.given_names import written_name
-from labkit.engine.data.kinds import (
-    CAUSE_KINDS,
-    CLIENT_KINDS,
-    DROP_REASONS,
-    EFFECT_KINDS,
-    EVENTS,
-    FAULT_KINDS,
-    EventKind,
-)
-from labkit.engine.data.values import likely_key
-from labkit.engine.network.links import without_scope
+from labkit.engine.data.kinds import CAUSE_KINDS, CLIENT_KINDS, EFFECT_KINDS, FAULT_KINDS, EventKind
 from labkit.engine.runtime.observation import NodeStepKind
-from labkit.engine.trace.descriptions import WAKES_UP, brief, describe, partition_text
+from labkit.engine.trace.descriptions import WAKES_UP, describe, describe_with
 from labkit.engine.trace.faults_in_force import FaultsInForce
 from labkit.engine.trace.state import Event
 from labkit.engine.trace.trace import Trace
@@ -29,15 +19,6 @@ from labkit.tracing.texts import text_of, timer_text
 MAX_SENT_PER_STEP = 100
 MAX_TIMERS_PER_STEP = 100
 _MAX_ERROR_LENGTH = 1_000
-
-# What each kind of damage does to a key of the disk.
-_DAMAGE_VERBS = {
-    "rotten": "corrupts the value of",
-    "torn": "leaves a half-written value at",
-    "lost": "loses the write of",
-    "misdirected": "puts another key's value at",
-    "wiped": "erases",
-}
 
 
 @dataclass(slots=True, kw_only=True)
@@ -252,11 +233,8 @@ class StepList:
         )
         if original_id in self._messages:
             self._messages[event.id] = self._messages[original_id]
-        if EVENTS[event.kind].text:
-            step = self._add_for(event, "fault", _without_subject(describe(event), event))
-        else:
-            text = _transit_text(event, self._message_text(event))
-            step = self._add_for(event, "fault", text)
+        text = describe_with(event, self._message_text(event))
+        step = self._add_for(event, "fault", _without_subject(text, event))
         step.node = "network"
         self._message_faults[event.id] = step.number
 
@@ -283,15 +261,8 @@ class StepList:
 
     def _read_fault(self, event: Event) -> None:
         step = self._add_for(event, "fault", _without_subject(describe(event), event))
-        if event.kind == "damage":
-            step.text = _damage_text(event)
-        elif event.kind == "link":
+        if event.kind == "link":
             step.node = "network"
-            step.text = _link_text(event)
-        elif event.kind == "partition":
-            step.text = f"is partitioned: {partition_text(event.data, is_one_way=bool(event.id))}"
-        elif event.kind == "heal":
-            step.text = "heals"
         self._last_faults[event.kind, event.node] = step.number
         self._fault_steps[event.seq] = step.number
         self._faults_in_force.apply(event)
@@ -325,41 +296,6 @@ def _set_cause(step: RecordedStep, cause: int | None) -> None:
 def _without_subject(sentence: str, event: Event) -> str:
     sentence = sentence.removeprefix("the network ")
     return sentence.removeprefix(f"{event.node} ").removeprefix(f"{event.node}'s ")
-
-
-def _transit_text(event: Event, message: str) -> str:
-    """Say what the network does to a message, in a "drop" or a "retime" event."""
-    subject = f"{message} from {event.peer} to {event.node}"
-    if event.kind == "drop":
-        return f"loses {subject}: {DROP_REASONS.get(event.data, event.data)}"
-    if event.data == "deliver":
-        return f"lets {subject} arrive now"
-    return f"delays {subject} to {event.due:g} s"
-
-
-def _damage_text(event: Event) -> str:
-    how = event.data["how"]
-    keys = ", ".join(repr(likely_key(name)) for name in event.data["disk"])
-    return f"has a disk fault, which {_DAMAGE_VERBS.get(how, 'damages')} {keys or 'nothing'}"
-
-
-def _link_text(event: Event) -> str:
-    """Say what the network does from now on, after a change of its links."""
-    settings = without_scope(event.data)
-    first = event.node or "any node"
-    second = event.peer or "any node"
-    ends = f"between {first} and {second}"
-    if event.data.get("one_way"):
-        ends = f"from {first} to {second}"
-    if event.data.get("clients") is False:
-        ends += " (not those of clients)"
-
-    if settings.keys() == {"cut"}:
-        return f"{'starts' if settings['cut'] else 'stops'} dropping all messages {ends}"
-    if settings.keys() == {"clog"}:
-        return f"{'starts' if settings['clog'] else 'stops'} holding back all messages {ends}"
-    values = ", ".join(f"{name}={brief(value)}" for name, value in settings.items())
-    return f"sets {values} for messages {ends}"
 
 
 def _as_sent(message: _Message) -> Sent:

@@ -121,7 +121,7 @@ def recent(trace: Trace, time: float | None = None) -> dict[str, Any]:
     events = {
         name: [row[index] for row in prefix] + columns[name] for index, name in enumerate(COLUMNS)
     }
-    trace.causes.add_column(events)
+    trace.add_optional_columns(events)
     return document | {"events": events}
 
 
@@ -193,7 +193,7 @@ def _active_faults(state: ClusterState) -> list[str]:
     """Return a line for the partition and a line for the paused nodes, if there are any."""
     lines = []
     if state.sides:
-        lines.append(f"partition: {partition_text(state.sides, is_one_way=state.is_one_way)}")
+        lines.append(partition_text(state.sides, is_one_way=state.is_one_way))
     if state.paused:
         lines.append(f"paused: {id_list(sorted(state.paused))}")
     return lines

@@ -106,8 +106,7 @@ class Scene:
         if paused:
             parts.append(f"{id_list(paused)} paused")
         if self.groups:
-            partition = partition_text(self.groups, is_one_way=self.is_one_way)
-            parts.append(f"the network is partitioned: {partition}")
+            parts.append(partition_text(self.groups, is_one_way=self.is_one_way))
         if self.flights:
             parts.append(f"{count_of(len(self.flights), 'message')} in flight")
         if self.mark:

@@ -29,7 +29,7 @@ def last(trace: Trace, events: int) -> dict[str, Any]:
     columns = {
         name: [event[name] for event in earlier_events] + recent_columns[name] for name in COLUMNS
     }
-    trace.causes.add_column(columns)
+    trace.add_optional_columns(columns)
     omitted_count = start - len(earlier_events)
     marks = [
         mark | {"seq": mark["seq"] - omitted_count} for mark in trace.marks if mark["seq"] >= start

@@ -20,14 +20,15 @@ FAULTS = [
     Fault(1.0, "pause", "n1"),
 ]
 WORDS = {
-    "pause": "pauses",
+    "pause": "n3 is paused",
     "resume": "n3 resumes",
-    "slow": "n3 takes 0.01 s per event",
-    "faulty": "n2's disk: survive 'none', torn 1",
+    "slow": "n3 takes 0.01 s to handle each event",
+    "faulty": "n2's disk is faulty: survive=none, torn=1.0",
+    "link": "the network corrupts 100% of the messages",
     "wait": "waits: the node is paused",
-    "corrupt": "is corrupted on its way to",
-    "damage": "was half written",
-    "partition": "the network splits: n1 | n2 n3 (blocks only left to right)",
+    "corrupt": "the network corrupts",
+    "damage": "leaves a half-written value at",
+    "partition": "the network blocks all messages from n1 to n2 and n3",
 }
 
 

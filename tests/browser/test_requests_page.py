@@ -65,7 +65,7 @@ def test_the_menus_of_two_nodes_cut_both_off_and_close(page: Page, cluster: Clus
         expect(menu.locator("dl")).to_be_hidden()
         menu.get_by_role("button", name=text, exact=True).click()
         expect(menu).to_be_hidden()
-    expect(page.locator(".lk-words")).to_contain_text("separates n1 and n2 from n3, n4 and n5")
+    expect(page.locator(".lk-words")).to_contain_text("cuts n1 and n2 off from n3, n4 and n5")
     assert len(cluster.faults) == 2
 
 

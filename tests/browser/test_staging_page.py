@@ -55,9 +55,9 @@ def test_timeouts_share_an_instant_and_are_shown_as_python(page: Page, cluster: 
 @pytest.mark.usefixtures("cluster")
 def test_cutting_off_or_reconnecting_a_node_leaves_the_others_where_they_are(page: Page):
     for node, text, caption in [
-        ("n1", "Cut off", "separates n1 from n2, n3, n4 and n5"),
+        ("n1", "Cut off", "cuts n1 off from n2, n3, n4 and n5"),
         ("n2", "Cut off", "n1 | n2 | n3 n4 n5"),
-        ("n1", "Reconnect", "separates n2 from n1, n3, n4 and n5"),
+        ("n1", "Reconnect", "cuts n2 off from n1, n3, n4 and n5"),
         ("n2", "Reconnect", "The network heals"),
     ]:
         choose(page, node, text)
@@ -70,7 +70,7 @@ def test_the_menu_of_a_link_closes_after_a_cut(page: Page):
     page.get_by_role("button", name="More…").click()
     page.get_by_label("A link of n1").select_option("n1>n2")
     page.get_by_role("button", name="Cut", exact=True).click()
-    expect(page.locator(".lk-words")).to_contain_text("no message gets through")
+    expect(page.locator(".lk-words")).to_contain_text("blocks all messages")
     expect(page.locator(".lk-inspector")).to_be_hidden()
 
 

@@ -338,13 +338,13 @@ def test_rot_is_told_apart_from_what_a_restart_writes():
 def test_a_cut_link_is_described_in_words():
     faults = [Fault(1, "link", "n1", "n2", cut=True, one_way=True)]
     cut = record_run(Node, size=2, faults=faults).steps[-1]
-    assert f"{cut.node} {cut.text}" == "network starts dropping all messages from n1 to n2"
+    assert f"{cut.node} {cut.text}" == "network blocks all messages from n1 to n2"
 
 
 def test_the_steps_of_the_network_are_sentences():
     faults = [Fault(1, "partition", ["n1"], ["n2"]), Fault(2, "heal")]
     steps = record_run(Node, size=2, faults=faults).steps[-2:]
     assert [f"{step.node} {step.text}" for step in steps] == [
-        "network is partitioned: n1 | n2",
+        "network cuts n1 off from n2",
         "network heals",
     ]

@@ -197,7 +197,7 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} crashes.": lambda facts, node: facts.happened("crash", node),
     "{} crash.": lambda facts, nodes: all(facts.happened("crash", node) for node in nodes),
     "{} restarts.": lambda facts, node: facts.happened("start", node),
-    "{} is a twin of {}.": lambda facts, twin, node: (
+    "{} starts as a twin of {}.": lambda facts, twin, node: (
         facts.happened("add", twin) and twin == f"{node}'"
     ),
     "{} proposes {} in round {}.": _signs("Proposal"),
@@ -212,7 +212,7 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} decides {}.": lambda facts, node, value: holds(facts.of(node, "decision"), value),
     "{} joins the cluster.": lambda facts, node: facts.happened("add", node),
     "{} is removed from the cluster.": lambda facts, node: facts.happened("remove", node),
-    "{} pauses.": lambda facts, node: facts.happened("pause", node),
+    "{} is paused.": lambda facts, node: facts.happened("pause", node),
     "{} appends {} to its log.": lambda facts, node, said: any(
         holds(entry, said) for entry in facts.of(node, "log")
     ),
@@ -370,8 +370,7 @@ REPORTS = {
     "{} receives {} from {}.",
     "{}'s timer “{}” expires.",
     "{} updates its state.",
-    "{} from {} to {} is lost.",
-    "The messages from {} to {} are lost.",
+    "The network loses {} from {} to {}.",
     "{} sends {} to {}.",
     "{} receives the reply {}.",
     "{} receives no reply.",

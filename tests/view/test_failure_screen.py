@@ -52,7 +52,7 @@ def shapes_in(svg: ElementTree.Element, attribute: str, value: str) -> list[Elem
 @pytest.mark.parametrize(
     ("kind", "phrases"),
     [
-        ("history", ["the write returns", "the read returns 0", "n2 is cut off from n1 and n3"]),
+        ("history", ["the write returns", "the read returns 0", "cuts n2 off from n1 and n3"]),
         ("absence", ["Time is up: c1 still waits for n1", "9 times"]),
         ("restart", ["n1 restarts", "value: 7 → 0"]),
         ("cost", ["limit 2", "3 retries", "0.1 s 0.4 s"]),

@@ -34,7 +34,7 @@ def headlines(told) -> list[str]:
 def test_default_captions_name_changes_and_losses():
     assert headlines(story(village().trace))[:3] == [
         "n1's “heard” is now True.",
-        "The messages from n1 to n2, n4 and n5 are lost.",
+        "The network loses the messages from n1 to n2, n4 and n5.",
         "n3's “heard” is now True.",
     ]
 

@@ -3,12 +3,11 @@
 import pytest
 
 from labkit import Cluster, Node
-from labkit.engine.trace.descriptions import describe
 from labkit.view.director import say, story
 
 
 def partitioned(sides: str, *, one_way: bool = False) -> Cluster:
-    cluster = Cluster(Node, size=3)
+    cluster = Cluster(Node, size=len(set(sides.split()) - {"|"}))
     cluster.run(0.1)
     cluster.partition(*map(str.split, sides.split("|")), one_way=one_way)
     cluster.run(0.1)
@@ -18,13 +17,14 @@ def partitioned(sides: str, *, one_way: bool = False) -> Cluster:
 @pytest.mark.parametrize(
     ("sides", "one_way", "words", "why"),
     [
-        ("n1 | n2 n3", False, "separates n1 from n2 and n3.", "No message crosses"),
-        ("n1 | n2 n3", True, "from n1 to n2 and n3.", "not block the other direction"),
-        ("n1 n2 | n2 n3", False, "separates n1 from n3.", "Both sides include n2"),
-        ("n1 | n2 | n3", False, "n1 | n2 | n3", "No message crosses"),
-        ("n1 | n2 | n3", True, "n1 | n2 | n3", "only from left to right"),
+        ("n1 | n2 n3", False, "cuts n1 off from n2 and n3", "No message crosses"),
+        ("n1 | n2 n3", True, "all messages from n1 to n2 and n3", "not block the other direction"),
+        ("n1 n2 | n2 n3", False, "cuts n1 off from n3", "n2 can still reach every side"),
+        ("n1 | n2 | n3", False, "cuts n1, n2 and n3 off from each other", "No message crosses"),
+        ("n1 n4 | n2 n4 | n3 n4", False, "cuts n1, n2 and n3 off from each other", "n4 can still"),
+        ("n1 | n2 | n3", True, "n1 | n2 | n3 (blocks only left to right)", "other direction"),
         ("n1 | n1 n2 | n2 n3", False, "n1 | n1 n2 | n2 n3", "share a group"),
-        ("n1 n2 | n2 n3", True, "from n1 to n3.", "not block the other direction"),
+        ("n1 n2 | n2 n3", True, "from n1 to n3", "not block the other direction"),
         ("n1 n2 n3", False, "n1 n2 n3", "share a group"),
     ],
 )
@@ -33,11 +33,6 @@ def test_a_caption_says_what_still_crosses_a_partition(sides, one_way, words, wh
     [caption] = [caption for caption in captions if caption.get("kind") == "fault"]
     assert words in say(caption["words"])
     assert why in say(caption["why"])
-
-
-def test_the_description_of_a_one_way_partition_gives_its_direction():
-    [event] = partitioned("n1 | n2 n3", one_way=True).trace.select("partition")
-    assert describe(event) == "partition: n1 | n2 n3 (blocks only left to right)"
 
 
 def test_the_state_has_a_bridge_on_both_sides():
@@ -53,4 +48,4 @@ def test_later_summaries_still_give_the_direction(one_way):
     state = cluster.trace.at(cluster.now)
     for shown in (cluster.trace, state):
         summary = shown._repr_mimebundle_()["text/plain"]
-        assert ("blocks only left to right" in summary) == one_way
+        assert ("from n1 to n2 and n3" in summary) == one_way

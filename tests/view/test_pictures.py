@@ -293,7 +293,7 @@ def test_the_line_of_a_partition_is_open_for_a_client_that_crosses_it():
 
 def test_the_legend_names_a_client_that_only_seems_to_be_on_one_side():
     still = partition_with_client("n1")
-    assert "A partition separates n1 from n2. The partition does not cut off bob." in texts(still)
+    assert "The network cuts n1 off from n2. The partition does not cut off bob." in texts(still)
     assert len(dashed_lines(still, "2 5")) == 1
 
 
@@ -483,7 +483,7 @@ def test_nodes_that_crash_in_one_caption_are_listed_with_all_their_restarts():
     ("fault", "recover", "words"),
     [
         ("partition", Cluster.heal, "n2 and n3. The network heals."),
-        ("pause", lambda cluster: cluster.resume("n1"), "n1 pauses. n1 resumes."),
+        ("pause", lambda cluster: cluster.resume("n1"), "n1 is paused. n1 resumes."),
     ],
 )
 def test_a_recovery_before_a_marked_step_is_listed_with_its_fault(fault, recover, words):
@@ -513,18 +513,18 @@ def interrupted(fault, recover, start: float = 0.1) -> Cluster:
     ("kind", "fault", "recover", "sentence"),
     [
         ("crash", methodcaller("crash", "n1"), methodcaller("restart", "n1"), "n1 crashes."),
-        ("pause", methodcaller("pause", "n1"), methodcaller("resume", "n1"), "n1 pauses."),
+        ("pause", methodcaller("pause", "n1"), methodcaller("resume", "n1"), "n1 is paused."),
         (
             "partition",
             methodcaller("partition", "n1"),
             Cluster.heal,
-            "A partition separates n1 from n2 and n3.",
+            "The network cuts n1 off from n2 and n3.",
         ),
         (
             "link",
             methodcaller("link", "n1", "n2", cut=True),
             Cluster.heal,
-            "Between n1 and n2, no message gets through.",
+            "The network blocks all messages between n1 and n2.",
         ),
     ],
 )
@@ -540,7 +540,7 @@ def test_a_recovery_follows_its_fault_once(kind, fault, recover, sentence, why_u
 
 def test_a_fault_that_sets_up_the_run_is_listed_with_its_recovery():
     cluster = interrupted(methodcaller("link", "n1", "n2", cut=True), Cluster.heal, start=0)
-    assert "no message gets through. The network heals." in Replay(cluster).still().alt
+    assert "between n1 and n2. The network heals." in Replay(cluster).still().alt
 
 
 def test_a_silenced_fault_is_not_listed_without_its_recovery():
@@ -568,7 +568,7 @@ def test_the_untold_faults_of_one_heal_share_a_line():
             cluster.link(*ends, cut=True)
 
     alt = Replay(interrupted(cut_all, Cluster.heal), start=0.2).still().alt
-    assert "no message gets through (2 later faults not listed). The network heals." in alt
+    assert "between n1 and n2 (2 later faults not listed). The network heals." in alt
 
 
 def test_a_restart_follows_a_crash_that_the_story_skips_as_a_repetition():

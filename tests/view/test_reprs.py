@@ -117,7 +117,7 @@ def test_a_cluster_displays_its_leader_its_crashed_nodes_and_their_state(cluster
     assert re.search(r"^n4 +\w+ · paused", bundle["text/plain"], re.MULTILINE)
     assert (
         "n3 crashed" in bundle["text/html"]
-        and "the network is partitioned: n1 n2 | n3 n4 n5" in bundle["text/html"]
+        and "the network cuts n1 and n2 off from n3, n4 and n5" in bundle["text/html"]
     )
 
 
@@ -194,7 +194,7 @@ def test_long_names_and_large_groups_are_abbreviated():
     cluster.partition(names[:1], names[1:])
     cluster.run(0.1)
     assert (
-        "the network is partitioned: a-server-in-frankfurt-am-main | 20 nodes"
+        "the network cuts a-server-in-frankfurt-am-main off from 20 other nodes"
         in cluster._repr_mimebundle_()["text/html"]
     )
     assert (

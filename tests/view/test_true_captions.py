@@ -84,10 +84,10 @@ def test_captions_that_report_no_activity_or_no_change_are_true(name):
 @pytest.mark.parametrize(
     ("ends", "one_way", "direction"),
     [
-        (("n1", "n2"), False, "Between n1 and n2"),
-        (("n1", "n2"), True, "From n1 to n2"),
-        (("n1",), False, "To and from n1"),
-        (("n1",), True, "From n1 to any node"),
+        (("n1", "n2"), False, "between n1 and n2"),
+        (("n1", "n2"), True, "from n1 to n2"),
+        (("n1",), False, "between n1 and all others"),
+        (("n1",), True, "from n1 to all others"),
     ],
 )
 def test_the_caption_of_a_cut_link_names_the_directions_that_are_cut(ends, one_way, direction):
@@ -96,7 +96,7 @@ def test_the_caption_of_a_cut_link_names_the_directions_that_are_cut(ends, one_w
     cluster.link(*ends, cut=True, one_way=one_way)
     cluster.run(1.0)
     sentences = [say(caption["words"]) for caption in tell(cluster.trace)]
-    assert f"{direction}, no message gets through." in sentences
+    assert f"The network blocks all messages {direction}." in sentences
 
 
 @pytest.mark.parametrize("first_index", [0, 1])

@@ -1,17 +1,30 @@
-"""One-line descriptions of events and values."""
+"""One-line descriptions of events and values.
+
+Figures, captions, the debugger and the player all take a fault's wording from `event_text`. It is a
+clause whose subject is a node or "the network", and which also reads well after "for 2 s,".
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from msgspec import structs
 
 from labkit.engine.data.given_names import written_name
-from labkit.engine.data.kinds import DROP_REASONS, EVENTS, WAIT_REASONS
+from labkit.engine.data.kinds import (
+    DISK_SETTINGS,
+    DROP_REASONS,
+    EVENTS,
+    LINK_SCOPE,
+    LINK_SETTINGS,
+    MESSAGE_KINDS,
+    SETTING_KINDS,
+    WAIT_REASONS,
+)
 from labkit.engine.data.shortening import shorten
-from labkit.engine.data.values import in_order, without_addresses
+from labkit.engine.data.values import in_order, is_number, likely_key, without_addresses
 from labkit.engine.trace.state import Event
 from labkit.errors import LabkitError
 from labkit.message import Message
@@ -30,6 +43,14 @@ MAX_NAMES = 5
 
 WAKES_UP = "wakes up"  # what a node does when a sleep or a timeout ends
 
+# What each kind of damage does to a key of the disk.
+_DAMAGE_VERBS = {
+    "rotten": "corrupts the value of",
+    "torn": "leaves a half-written value at",
+    "lost": "loses the write of",
+    "misdirected": "puts another key's value at",
+}
+
 
 def describe(event: Event, trace: Trace | None = None) -> str:
     """Describe an event in one line.
@@ -38,45 +59,51 @@ def describe(event: Event, trace: Trace | None = None) -> str:
         event: The event.
         trace: The event's trace. With it, the text names a delivered, dropped or held message.
     """
-    return reword_twins(_describe(event, trace))
+    return describe_with(event, _message_text(event, trace))
 
 
-def _describe(event: Event, trace: Trace | None) -> str:
-    kind = event.kind
-    if template := EVENTS[kind].text:
-        message = brief(event.data) if "{message}" in template else ""
+def describe_with(event: Event, message: str) -> str:
+    """Describe an event in one line, given the text of its message."""
+    if event.kind == "corrupt":  # Its data is not the message that was sent.
+        return f"{event_text(event, written_name(event.data))}: it is now {brief(event.data)}"
+    text = event_text(event, message)
+    if event.kind == "drop" and event.data != "loss":  # That reason would only repeat the text.
+        return f"{text}: {DROP_REASONS.get(event.data, event.data)}"
+    if event.kind == "retime" and event.data != "deliver":
+        return f"{text} until {event.due:g} s"
+    return text
+
+
+def event_text(event: Event, message: str = "a message") -> str:
+    """Say what happens in an event, without the details that `describe` adds."""
+    if template := EVENTS[event.kind].text:
         settings = _settings_text(event.data) if "{settings}" in template else ""
-        return template.format(
+        text = template.format(
             node=event.node, peer=event.peer, data=event.data, message=message, settings=settings
         )
-    if kind in ("deliver", "drop", "wait", "retime"):
-        return _describe_in_transit(event, _message_text(event, trace))
-    if kind == "partition":
-        return f"partition: {partition_text(event.data, is_one_way=bool(event.id))}"
-    if kind == "link":
-        src = event.node or "any node"
-        to = event.peer or "any node"
-        return f"link from {src} to {to}: {_settings_text(event.data)}"
-    return _describe_node_event(event)
+    elif event.kind in MESSAGE_KINDS:
+        text = _transit_text(event, message)
+    elif event.kind in SETTING_KINDS:
+        text = _setting_text(event)
+    else:
+        text = _fault_text(event)
+    return reword_twins(text)
 
 
-def _describe_in_transit(event: Event, message: str) -> str:
-    """Describe a "deliver", "drop", "wait" or "retime" event, given the text of its message."""
+def _transit_text(event: Event, message: str) -> str:
+    """Describe a "deliver", "wait" or "retime" event."""
     if event.kind == "deliver":
         return f"{event.node} receives {message} from {event.peer}"
-
     subject = f"{message} from {event.peer} to {event.node}"
-    reason = event.data
-    if event.kind == "drop":
-        return f"{subject} is lost: {DROP_REASONS.get(reason, reason)}"
     if event.kind == "wait":
-        return f"{subject} waits: {WAIT_REASONS.get(reason, reason)}"
-    if reason == "deliver":
-        return f"{subject} is made to arrive now"
-    return f"{subject} is delayed to {event.due:g} s"
+        return f"{subject} waits: {WAIT_REASONS.get(event.data, event.data)}"
+    if event.data == "deliver":
+        return f"the network lets {subject} arrive now"
+    return f"the network delays {subject}"
 
 
-def _describe_node_event(event: Event) -> str:
+def _fault_text(event: Event) -> str:
+    """Describe a fault, a boot or an error whose wording depends on its data."""
     node = event.node
     data = event.data
     match event.kind:
@@ -90,17 +117,114 @@ def _describe_node_event(event: Event) -> str:
         case "add" if event.id:  # The id of an "add" event is 1 for a twin, and otherwise None.
             return f"{node} starts as a twin of {event.peer}"
         case "add":
-            return f"{node} joins the cluster, and knows {' '.join(data) or 'nobody'}"
+            return f"{node} joins the cluster"
+        case "damage" if data["how"] == "wiped":
+            return f"{node} loses its disk"
         case "damage":
-            return f"{node}'s disk: {', '.join(map(str, data['disk']))} {data['how']}"
+            keys = join_names(repr(likely_key(name)) for name in data["disk"]) or "nothing"
+            verb = _DAMAGE_VERBS.get(data["how"], "damages")
+            return f"{node} has a disk fault, which {verb} {keys}"
+        case "partition":
+            return partition_text(data, is_one_way=bool(event.id))
         case _:
             raise NotImplementedError(f"the event {event.kind!r} has no text")
 
 
-def partition_text(groups: Iterable[Iterable[str]], *, is_one_way: bool) -> str:
-    """Format the groups of a partition, and its direction if it has one."""
+def _setting_text(event: Event) -> str:
+    """Describe a change of a link, or of a node's speed, clock or disk."""
+    node = event.node
+    data = event.data
+    match event.kind:
+        case "link":
+            return f"the network {_link_effect(data)}{_link_ends(event)}"
+        case "slow" if data["seconds"]:
+            return f"{node} takes {_duration_text(data['seconds'])} to handle each event"
+        case "slow":
+            return f"{node} is back to normal speed"
+        case "clock":
+            return f"{node}'s clock {_clock_text(event)}"
+        case "faulty":
+            is_faulty = any(DISK_SETTINGS[name].is_active(value) for name, value in data.items())
+            return f"{node}'s disk is {'faulty' if is_faulty else 'reset'}: {_settings_text(data)}"
+        case _:
+            raise NotImplementedError(f"the event {event.kind!r} has no text")
+
+
+def _clock_text(event: Event) -> str:
+    drift = event.data["rate"] - 1
+    speed = "runs at the right speed"
+    if drift:
+        speed = f"runs {_rounded(abs(drift) * 100)}% {'fast' if drift > 0 else 'slow'}"
+    if jump := event.data.get("jump"):
+        jump_text = f"jumps {_duration_text(abs(jump))} {'ahead' if jump > 0 else 'back'}"
+        return f"{jump_text} and {speed}" if drift else jump_text
+    if lead := round(event.data["offset"] + drift * event.time, _FLOAT_DECIMALS):
+        return f"is {_duration_text(abs(lead))} {'ahead' if lead > 0 else 'behind'} and {speed}"
+    return speed
+
+
+def _link_effect(options: Mapping[str, Any]) -> str:
+    """Say what the network does to the messages of a link that gets these options."""
+    settings = {name: value for name, value in options.items() if name not in LINK_SCOPE}
+    effects = []
+    ended_verbs = []
+    for name, setting in LINK_SETTINGS.items():
+        if name not in settings or not setting.verb:
+            continue
+        value = settings.pop(name)
+        if not setting.is_active(value):
+            ended_verbs.append(setting.verb)
+        elif isinstance(setting.healthy, float):  # a probability
+            effects.append(f"{setting.verb} {setting.extent.format(f'{_rounded(value * 100)}%')}")
+        else:
+            effects.append(f"{setting.verb} {setting.extent.format(_duration_text(value))}")
+    if ended_verbs:
+        effects.append(f"no longer {' or '.join(ended_verbs)} messages")
+    if settings:
+        effects.append(f"sets {_settings_text(settings)} for the messages")
+    return join_names(effects) or "changes nothing"
+
+
+def _link_ends(event: Event) -> str:
+    has_clients = event.data.get("clients", True)
+    if event.node is None and event.peer is None:
+        return "" if has_clients else " between the nodes"
+    others = "all others" if has_clients else "the other nodes"
+    if event.data.get("one_way"):
+        return f" from {event.node or others} to {event.peer or others}"
+    return f" between {event.node or event.peer} and {(event.node and event.peer) or others}"
+
+
+def _duration_text(seconds: Any) -> str:
+    """Format a number of seconds, a range of them, or a distribution."""
+    if is_number(seconds):
+        return f"{_rounded(seconds)} s"
+    if isinstance(seconds, list) and all(map(is_number, seconds)):
+        return f"{' to '.join(map(_rounded, seconds))} s"
+    return "a random time"
+
+
+def _rounded(number: float) -> str:
+    """Format a number with three significant digits. The format ".3g" makes 3600 "3.6e+03"."""
+    return f"{float(f'{number:.3g}'):g}"
+
+
+def partition_text(groups: Sequence[Sequence[str]], *, is_one_way: bool) -> str:
+    """Say whom a partition cuts off. A node that is in every group is cut off from nobody."""
+    bystanders = set(groups[0]).intersection(*groups)
+    parts = [[node for node in group if node not in bystanders] for group in groups]
+    nodes = [node for part in parts for node in part]
+    if len(parts) == 2 and all(parts):
+        if is_one_way:
+            sender, receiver = map(join_names, parts)
+            return f"the network blocks all messages from {sender} to {receiver}"
+        smaller, larger = sorted(parts, key=len)
+        others = f"{len(larger)} other nodes" if len(larger) > MAX_NAMES else join_names(larger)
+        return f"the network cuts {join_names(smaller)} off from {others}"
+    if all(parts) and len(set(nodes)) == len(nodes) == len(parts) and not is_one_way:
+        return f"the network cuts {join_names(nodes)} off from each other"
     direction = " (blocks only left to right)" if is_one_way else ""
-    return sides(groups) + direction
+    return f"the network splits into the groups {sides(groups)}{direction}"
 
 
 def sides(groups: Iterable[Iterable[str]], most: int = 6) -> str:
@@ -143,7 +267,9 @@ def id_list(ids: Sequence[str], most: int = 6) -> str:
 
 
 def _message_text(event: Event, trace: Trace | None) -> str:
-    if trace is None:
+    if EVENTS[event.kind].has_message:
+        return brief(event.data)
+    if trace is None or event.kind not in MESSAGE_KINDS:
         return "a message"
     try:
         return brief(trace.message(event))

@@ -48,7 +48,8 @@ def presentation_of(
     shown_numbers = {step.number for step in diagram.steps}
     total = count_of(len(failing_run.steps), "step")
     summary = f"{_origin(run, original)}: {len(diagram.steps)} of {total}"
-    if hidden_count := sum(fault.step.number not in shown_numbers for fault in faults):
+    counted = [fault for fault in faults if not fault.is_incidental]
+    if hidden_count := sum(fault.step.number not in shown_numbers for fault in counted):
         summary += f"; {count_of(hidden_count, 'fault')} not shown"
 
     past = CausalPast(run.trace, violation)

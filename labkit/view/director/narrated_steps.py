@@ -10,7 +10,7 @@ from typing import Any
 
 from labkit.check.runs.steps import Envelope, Step, StepReader
 from labkit.engine.data.given_names import written_name
-from labkit.engine.data.kinds import EVENTS, TRANSIT_KINDS, EventKind
+from labkit.engine.data.kinds import TRANSIT_KINDS, EventKind
 from labkit.engine.trace.trace import Event, Trace
 from labkit.view.director.caption import NarratedKind, NarratedStep, RunState, SendRecord
 from labkit.view.layout.you import is_yours
@@ -24,7 +24,7 @@ _KIND_BY_CAUSE: dict[str, NarratedKind] = {
     "wakeup": "own",
 }
 # These events are bookkeeping. The envelopes show their effects.
-_IGNORED_KINDS = {kind for kind in TRANSIT_KINDS if kind != "drop" and not EVENTS[kind].caption}
+_IGNORED_KINDS = TRANSIT_KINDS - {"drop"}
 
 
 class Arrivals:
@@ -183,13 +183,16 @@ class NarratedSteps:
 
     def _narrate_step(self, step: Step, responses: list[Step | Event]) -> NarratedStep | None:
         data: Any = None
+        boot = None
         if step.cause == "boot":
             self._run.started.add(step.node)
             self._run.state[step.node] = {}
-            data = self._trace[step.first].id  # how often the node has started
+            boot = self._trace[step.first]
+            data = boot.id  # how often the node has started
         elif step.cause == "timer":
             data = inner(step.timer, self._parts.get(step.node))
         head = _bare_step(step.time, _KIND_BY_CAUSE[step.cause], step.node, data)
+        head = head._replace(event=boot)
         return self._complete(head, step.message, [step, *responses], step.cause == "boot")
 
     def _narrate_event(self, event: Event, responses: list[Step | Event]) -> NarratedStep | None:
@@ -318,7 +321,8 @@ class NarratedSteps:
 def event_as_step(event: Event) -> NarratedStep:
     """Return a fault or a client's operation as a step, without the node's responses."""
     node: Any = event.node  # None for a fault of the network
-    return _bare_step(event.time, event.kind, node, _step_data(event))._replace(peer=event.peer)
+    data = (event.peer, event.data) if event.kind == "invoke" else event.data
+    return _bare_step(event.time, event.kind, node, data)._replace(event=event)
 
 
 def _bare_step(time: float, kind: NarratedKind, node: str, data: Any = None) -> NarratedStep:
@@ -353,14 +357,3 @@ def _type_of(envelope: Envelope) -> Any:
 
 def _as_sent(envelope: Envelope) -> Any:
     return envelope.message if envelope.uncorrupted is None else envelope.uncorrupted
-
-
-def _step_data(event: Event) -> Any:
-    """Return a step's `data` for an event. Some kinds need more than the event's own data."""
-    if event.kind == "add":
-        return event.peer if event.id else None  # the node whose twin it is
-    if event.kind == "invoke":
-        return event.peer, event.data
-    if event.kind in ("link", "partition"):
-        return event.node, event.peer, event.id, event.data
-    return event.data

@@ -263,10 +263,13 @@ def test_a_rule_that_compares_with_its_memory_cites_the_step_that_it_remembered(
 
 
 def test_a_stall_is_followed_to_the_message_that_is_lost_or_ignored():
-    assert stall(Read(), cut=("n1", "n2"))[-1] == "Read() from n1 to n2 is lost: the link is cut"
+    assert (
+        stall(Read(), cut=("n1", "n2"))[-1]
+        == "the network loses Read() from n1 to n2: the link is cut"
+    )
     assert stall(Read(), cut=("n2", "n1"))[-2:] == [
         "n2 receives Read() from n1, and answers with Reply",
-        "Reply(value=7) from n2 to n1 is lost: the link is cut",
+        "the network loses Reply(value=7) from n2 to n1: the link is cut",
     ]
     assert stall(Read())[-1] == "n1 receives Reply(value=7) from n2, with no visible effect"
 
@@ -285,7 +288,7 @@ def stall_with_loss(program, first: Message, second: Message, lossy_link, waitin
 def test_a_lost_retry_is_cited_after_the_attempt_that_got_no_answer():
     assert stall_with_loss(Proxy, Write(1), Write(1), ("c1", "n1"), waiting="c1")[1:] == [
         "n1 receives Write(value=1) from c1, and no reply follows",
-        "Write(value=1) from c1 to n1 is lost: the network dropped it",
+        "the network loses Write(value=1) from c1 to n1",
     ]
 
 
@@ -293,13 +296,13 @@ def test_a_lost_retry_is_cited_after_the_attempt_that_got_no_answer():
 def test_a_lost_retry_is_cited_after_the_attempt_whose_answer_was_ignored(lossy_link):
     *_, ignored, lost = stall_with_loss(Proxy, Read(), Read(), lossy_link, waiting="n1")
     assert ignored.startswith("n1 receives Reply(value=7) from n2, with no visible effect")
-    assert "is lost" in lost
+    assert "the network loses" in lost
 
 
 @pytest.mark.parametrize(("program", "first"), [(Register, Write(1)), (Proxy, Write(2))])
 def test_a_lost_request_that_is_no_retry_is_cited_alone(program, first):
     assert stall_with_loss(program, first, Write(1), ("c1", "n1"), waiting="c1")[1:] == [
-        "Write(value=1) from c1 to n1 is lost: the network dropped it"
+        "the network loses Write(value=1) from c1 to n1"
     ]
 
 
@@ -326,7 +329,7 @@ def polls_with_lost_retry(to: str) -> Past:
 
 def test_an_attempt_from_before_the_period_in_question_is_not_cited():
     facts = cite_stall(polls_with_lost_retry(to="n2"), "n1", to="n2", since=1.5)
-    assert texts(facts) == ["Read() from n1 to n2 is lost: the network dropped it"]
+    assert texts(facts) == ["the network loses Read() from n1 to n2"]
 
 
 @pytest.mark.parametrize("peer", ["n2", "n3"])

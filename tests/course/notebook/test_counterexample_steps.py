@@ -50,6 +50,6 @@ def test_of_many_faults_a_few_are_listed_in_order_and_the_others_are_counted():
     fault_steps = [
         f"{step.node} {step.text}" for step in result.counterexample.steps if step.is_fault
     ]
-    assert fault_steps == ["n1 restarts", "n2 restarts", "network is partitioned: n1 | n2 n3"]
+    assert fault_steps == ["n1 restarts", "n2 restarts", "network cuts n1 off from n2 and n3"]
     assert result.counterexample.summary.endswith("1 fault not shown")
     assert len(result.counterexample.steps) <= 20

@@ -108,7 +108,7 @@ def test_twins_equivocate_under_one_identity_and_both_receive_its_messages():
     assert len({heard for heard in n2.heard if heard[:3] == ("n1", "n1", True)}) == 2
     assert sorted(original.heard) == sorted(twin.heard) and len(twin.heard) == 2
     assert Past.of(cluster.trace).byzantine == {"n1", "n1'"}
-    assert "n1' is a twin of n1." in transcript(cluster.trace)
+    assert "n1' starts as a twin of n1." in transcript(cluster.trace)
     assert cluster.fork().trace.digest() == cluster.trace.digest()
 
 

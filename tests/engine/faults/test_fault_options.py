@@ -48,7 +48,8 @@ def test_a_link_fault_can_exclude_clients(ends, known):
     cluster.link(*ends, loss=1.0, clients=False)
     past = put(cluster)
     assert past.calls[0].reply and not past.received("n2")
-    assert "The clients' links are not affected." in transcript(cluster.trace)
+    others = "the other nodes" if ends else "the nodes"
+    assert f" {others}." in transcript(cluster.trace)
     cluster.link(loss=0.0)
     assert put(cluster).received("n2") and replays(cluster)
 

@@ -19,7 +19,7 @@ from labkit.check import Past, Violation
 from labkit.cluster.fault_injection import FaultInjection
 from labkit.engine.data import kinds
 from labkit.engine.data.kinds import EVENTS, FAULTS, Action, EventKind
-from labkit.engine.trace.descriptions import describe
+from labkit.engine.trace.descriptions import describe, event_text
 from labkit.engine.trace.faults_in_force import MAX_NORMAL_LATENCY
 from labkit.engine.trace.state import Event
 from labkit.explore import Scenario
@@ -136,6 +136,7 @@ def test_a_fault_is_injected_judged_shown_repaired_replayed_and_shrunk(case: Cas
     problems = [
         *stability_problems(case, cluster, event),
         *wording_problems(case, cluster, event),
+        *synonym_problems(cluster, event),
         *picture_problems(case, cluster, event),
         *repair_problems(case, cluster),
         *replay_problems(cluster),
@@ -311,11 +312,38 @@ def wording_problems(case: Case, cluster: Cluster, event: Event) -> Iterator[str
     sentences = [say(caption["words"]) for caption in captions if caption["kind"] == category]
     if not sentences and case.action not in UNCAPTIONED:
         if kinds.FAULT_BY_EVENT[event.kind] is FAULTS[case.action]:
-            yield f"caption: set `caption` in {place}"
+            yield f"caption: correct the role of {place}"
         else:
             yield "caption: record its own event too, or add it to UNCAPTIONED in test_kinds.py"
-    if fault_kinds(cluster.faults[0]) and any("delivered normally" in text for text in sentences):
-        yield f"caption: it denies the fault. Set `caption` in {case.place}"
+    is_vague = any("no longer" in text or " sets " in text for text in sentences)
+    if fault_kinds(cluster.faults[0]) and is_vague:
+        yield f"caption: it does not say what the fault does. Set `verb` in {case.place}"
+
+
+def synonym_problems(cluster: Cluster, event: Event) -> Iterator[str]:
+    """Look for a place that has words of its own for a fault."""
+    if event.kind not in kinds.FAULT_KINDS:
+        return
+    trace = cluster.trace
+    words = event_text(event).removeprefix("the ").replace("'s ", " ")
+    never = Violation("it never happens", seq=len(trace) - 1, time=cluster.now)
+    run = FailingRun(recording_of(trace), trace, never)
+    step = run.step_at(event.seq)
+    table_text = EVENTS[event.kind].text and describe(event)
+    texts = {
+        "the trace": [describe(event, trace)],
+        "the debugger": [f"{step.node} {step.text}"],
+        "the figure": [fault.caption for fault in faults_of(run) if fault.step is step],
+        "the player": [table_text or trace.columns()["text"][event.seq]],
+        "the captions": [
+            say(caption["words"])
+            for caption in story(trace)["captions"]
+            if caption["kind"] == "fault"
+        ],
+    }
+    for place, found in texts.items():
+        if found and not any(words in text.replace("'s ", " ") for text in found):
+            yield f"wording: {place} must use `event_text`, but says {found}"
 
 
 def picture_problems(case: Case, cluster: Cluster, event: Event) -> Iterator[str]:

@@ -9,7 +9,7 @@ from labkit.explore import Experiment, Plan, SystemModel, Timetable
 from labkit.explore.counterexamples.counterexample import counterexample_of
 from labkit.explore.counterexamples.explanation import explain
 from labkit.explore.counterexamples.failing_run import FailingRun
-from labkit.explore.counterexamples.run_faults import MAX_SHOWN_FAULTS, faults_of
+from labkit.explore.counterexamples.run_faults import MAX_SHOWN_FAULTS, faults_of, nearest_faults
 from labkit.tracing import recording_of
 from tests.debugger.contradictions import false_diagram
 
@@ -145,18 +145,30 @@ def fault_rows(cluster):
     ("inject", "repair", "state"),
     [
         (lambda c: c.pause("n2"), lambda c: c.resume("n2"), "n2 is paused"),
-        (lambda c: c.slow("n2", 0.01), lambda c: c.slow("n2", None), "n2 is slow"),
-        (lambda c: c.partition(["n1"], ["n2", "n3"]), Cluster.heal, "n1 is cut off from n2 and n3"),
-        (lambda c: c.partition(["n1", "n3"], ["n2", "n3"]), Cluster.heal, "n1 is cut off from n2"),
+        (
+            lambda c: c.slow("n2", 0.01),
+            lambda c: c.slow("n2", None),
+            "n2 takes 0.01 s to handle each event",
+        ),
+        (
+            lambda c: c.partition(["n1"], ["n2", "n3"]),
+            Cluster.heal,
+            "the network cuts n1 off from n2 and n3",
+        ),
+        (
+            lambda c: c.partition(["n1", "n3"], ["n2", "n3"]),
+            Cluster.heal,
+            "the network cuts n1 off from n2",
+        ),
         (
             lambda c: c.link("n1", "n2", clog=True, one_way=True),
             Cluster.heal,
-            "messages are held back from n1 to n2",
+            "the network holds back all messages from n1 to n2",
         ),
         (
             lambda c: c.link("n1", "n2", loss=1),
             lambda c: c.link(loss=0),
-            "100% of the messages are lost between n1 and n2",
+            "the network loses 100% of the messages between n1 and n2",
         ),
     ],
 )
@@ -180,7 +192,7 @@ def test_a_partition_that_healed_long_before_the_shown_steps_is_left_out():
         cluster.run(1.0)
         cluster.heal()
         cluster.run(seconds)
-    assert [step.time for step in diagram_of(cluster).steps if "partitioned" in step.text] == [8.0]
+    assert [step.time for step in diagram_of(cluster).steps if "cuts" in step.text] == [8.0]
 
 
 def test_a_delay_names_its_message():
@@ -207,7 +219,7 @@ def test_a_timetable_that_stands_for_a_partition_is_drawn_as_one():
     cluster = Cluster(Stubborn, size=3)
     cluster.follow(Timetable([("n3", "n1", "Beat", number, 0.01) for number in range(1, 6)], None))
     cluster.run(0.27)
-    assert fault_rows(cluster) == ["from here on, n1 is cut off from n2"]
+    assert fault_rows(cluster) == ["from here on, the network cuts n1 off from n2"]
     assert [wall.sides for wall in diagram_of(cluster).walls] == [(("n1",), ("n2",))]
 
 
@@ -226,7 +238,7 @@ def test_only_a_partition_that_blocks_both_directions_is_drawn_as_a_wall(one_way
         (
             lambda c: c.partition(["n1"], ["n2", "n3"]),
             Cluster.heal,
-            "for 20 s, n1 is cut off from n2 and n3",
+            "for 20 s, the network cuts n1 off from n2 and n3",
         ),
         (
             lambda c: c.crash("n2"),
@@ -252,3 +264,59 @@ def test_a_long_fault_is_shown_with_its_length_among_many_later_ones(inject, rep
         cluster.restart("n3")
     cluster.run(0.1)
     assert row in fault_rows(cluster)
+
+
+def test_each_crash_and_partition_that_lasts_is_a_row_at_its_beginning():
+    cluster = Cluster(Node, size=6)
+    cluster.run(0.1)
+    cluster.partition(["n5"], ["n6"])
+    for node in ("n2", "n3", "n4"):
+        cluster.run(0.1)
+        cluster.crash(node)
+    for latency in (1.0, 2.0, 3.0):
+        cluster.run(0.1)
+        cluster.link(latency=latency)
+    cluster.run(0.1)
+    rows = [(round(step.time, 1), step.node) for step in diagram_of(cluster).steps if step.is_fault]
+    assert rows[:4] == [(0.1, "network"), (0.2, "n2"), (0.3, "n3"), (0.4, "n4")]
+
+
+@pytest.mark.parametrize(
+    ("ends", "settings", "is_row"),
+    [
+        (("n1", "n2"), {"loss": 1.0}, True),
+        (("n1", "n2"), {"clog": True}, True),
+        (("n1", "n2"), {"latency": 0.03}, False),
+        (("c1", "n1"), {"loss": 1.0}, False),
+    ],
+)
+def test_a_setting_from_the_start_is_a_row_only_if_it_holds_up_a_message(ends, settings, is_row):
+    cluster = Cluster(Stubborn, size=3)
+    cluster.client("c1")
+    cluster.link(*ends, **settings)
+    cluster.run(0.29)
+    assert any(row.startswith("from here on") for row in fault_rows(cluster)) == is_row
+
+
+def test_the_losses_of_a_lossy_link_are_not_counted_as_faults():
+    cluster = Cluster(Stubborn, size=3)
+    cluster.link(loss=1.0)
+    cluster.run(0.29)
+    never = Violation("it never happens", seq=len(cluster.trace) - 1, time=cluster.now)
+    faults = faults_of(FailingRun(recording_of(cluster.trace), cluster.trace, never))
+    assert len(faults) > 1 and all(fault.is_incidental for fault in faults)
+
+
+def test_a_lane_that_is_down_beside_a_row_gets_the_row_of_its_restart():
+    cluster = Cluster(Node, size=3)
+    cluster.run(0.1)
+    cluster.crash("n1")
+    cluster.pause("n2")
+    for node in ("n1", "n2", "n2", "n2"):
+        cluster.run(0.1)
+        cluster.restart(node)
+    cluster.crash("n1")
+    never = Violation("it never happens", seq=len(cluster.trace) - 1, time=cluster.now)
+    run = FailingRun(recording_of(cluster.trace), cluster.trace, never)
+    shown = [step for step in run.steps if step.fault == "pause"] + run.steps[-1:]
+    assert "n1 restarts" in [fault.caption for fault in nearest_faults(run, faults_of(run), shown)]

@@ -2,7 +2,7 @@
 import { DROP_REASONS, EVENT_TEXTS, WAIT_REASONS } from "./kinds.js";
 
 /** @import { Trace } from "../data/trace.js" */
-/** @import { Phrase, Value, Values } from "../types.d.ts" */
+/** @import { Phrase, Value } from "../types.d.ts" */
 
 // Longer lists of nodes are replaced by their number, or cut short.
 const MAX_NODES_IN_GROUP = 6;
@@ -17,15 +17,6 @@ const WIDE_CHARACTER = /[\u2e80-\u9fff\uf900-\ufaff\uff00-\uff60]/;
 
 /** Fields that identify a request but do not say what it asks for. */
 const BOOKKEEPING_FIELDS = new Set(["serial", "id", "client", "request", "seq"]);
-
-/** @type {Record<string, string>} */
-const DISK_DAMAGE = {
-  torn: "was half written",
-  lost: "was never written",
-  misdirected: "was overwritten by another value",
-  rotten: "was silently corrupted",
-  wiped: "was lost with the disk",
-};
 
 /**
  * @param {number} time
@@ -174,11 +165,6 @@ export function formatGroups(groups) {
     .join(" | ");
 }
 
-/** @param {Values} settings */
-function formatSettings(settings) {
-  return Object.entries(settings).map(([name, value]) => `${name} ${repr(value)}`).join(", ");
-}
-
 /**
  * Describe an event in a short clause, or return "" if it sets or cancels a timer. A clause about a
  * node's response, such as a send, omits the node, because the clause before it has named it.
@@ -198,27 +184,23 @@ function eventClause(trace, seq) {
   const node = trace.node[seq];
   const peer = trace.peer[seq];
   const data = trace.data[seq];
-  const describeIncoming = () => `${trace.name(seq)} from ${peer} to ${node}`;
-
   const kind = trace.kind[seq];
   switch (kind) {
     case "start":
       return trace.id[seq] > 1 ? `${node} restarts` : `${node} starts`;
     case "send":
       return `sends ${trace.name(seq)} to ${peer}`;
-    case "duplicate":
-      return `the network duplicates ${trace.name(seq)} for ${peer}`;
     case "deliver":
       return `${node} receives ${trace.name(seq)} from ${peer}`;
     case "drop":
-      return `${describeIncoming()} is lost: ${whyLost(data)}`;
+      return givenText(trace, seq) + (data === "loss" ? "" : `: ${whyLost(data)}`);
     case "wait":
-      return `${describeIncoming()} waits: ${WAIT_REASONS[data] ?? data}`;
+      return `${trace.name(seq)} from ${peer} to ${node} waits: ${WAIT_REASONS[data] ?? data}`;
     case "retime":
-      if (data === "deliver") return `${describeIncoming()} is delivered now`;
-      return `${describeIncoming()} is delayed to ${formatSeconds(trace.due[seq])}`;
+      if (data === "deliver") return givenText(trace, seq);
+      return `${givenText(trace, seq)} until ${formatSeconds(trace.due[seq])}`;
     case "corrupt":
-      return `${trace.name(seq)} is corrupted on its way to ${peer}: ${clip(repr(data), 60)}`;
+      return `${givenText(trace, seq)}: it is now ${clip(repr(data), 60)}`;
     case "set":
     case "cancel":
       return "";
@@ -228,39 +210,31 @@ function eventClause(trace, seq) {
         .join(", ");
     case "disk":
       return `writes ${Object.keys(data).join(", ")} to disk`;
-    case "damage": {
-      const keys = Object.keys(data.disk).join(", ");
-      return `on ${node}'s disk, ${keys} ${DISK_DAMAGE[data.how] ?? data.how}`;
-    }
     case "note":
       return `notes “${clip(String(data), 80)}”`;
     case "error":
       return `${node} fails: ${data.error}`;
-    case "crash":
-      return `${node} crashes`;
-    case "slow":
-      if (!data.seconds) return `${node} is no longer slow`;
-      return `${node} takes ${repr(data.seconds)} s per event`;
-    case "add":
-      return trace.id[seq] ? `${node} starts as a twin of ${peer}` : `${node} joins the cluster`;
-    case "partition": {
-      const direction = trace.id[seq] ? " (blocks only left to right)" : "";
-      return `the network splits: ${formatGroups(data)}${direction}`;
-    }
-    case "link":
-      return `the link ${node ?? "any"} – ${peer ?? "any"} is set: ${formatSettings(data)}`;
     case "invoke":
       return `${node} asks ${peer} for ${brief(data, 40)}`;
     case "ok":
       return `${node} gets ${brief(data, 40)}`;
-    default: // A type error here means that a kind has neither a case nor a text in kinds.py.
-      return EVENT_TEXTS[kind].replace(/\{(\w+)\}/g, (_, name) => {
-        if (name === "node") return node;
-        if (name === "peer") return peer;
-        if (name === "message") return brief(data, 40);
-        return name === "settings" ? formatSettings(data) : data;
-      });
+    default:
+      return givenText(trace, seq);
   }
+}
+
+/**
+ * Fill in the wording that the engine gives an event: in the trace, or else in its table of kinds.
+ * @param {Trace} trace
+ * @param {number} seq
+ */
+function givenText(trace, seq) {
+  const template = trace.text[seq] ?? EVENT_TEXTS[trace.kind[seq]] ?? trace.kind[seq];
+  return template.replace(/\{(node|peer|data|message)\}/g, (_, name) => {
+    if (name === "node") return trace.node[seq];
+    if (name === "peer") return trace.peer[seq];
+    return name === "message" ? trace.name(seq) : trace.data[seq];
+  });
 }
 
 /**

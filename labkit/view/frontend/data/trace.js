@@ -63,6 +63,8 @@ export class Trace {
   data = [];
   /** @type {(number | null)[]} */
   cause = [];
+  /** @type {(string | null)[]} */
+  text = [];
   /**
    * For a send, the seq of its delivery or drop. For any later event of a message, the seq of its
    * send. Otherwise -1.
@@ -148,6 +150,7 @@ export class Trace {
       const seq = this.length;
       for (const name of COLUMNS) /** @type {Value[]} */ (this[name]).push(columns[name][i]);
       this.cause.push(columns.cause?.[i] ?? null);
+      this.text.push(columns.text?.[i] ?? null);
       this.match.push(-1);
 
       const part = this.drawn[this.node[seq]]?.part;
@@ -179,6 +182,7 @@ export class Trace {
       due: this.due.slice(0, count),
       data: this.data.slice(0, count),
       cause: this.cause.slice(0, count),
+      text: this.text.slice(0, count),
     };
   }
 
