@@ -17,6 +17,7 @@ from labkit.authoring import Amount, Call, Envelope, Evidence, Past, Step, Viola
 
 COORDINATOR = "coord"
 CLIENT = "ann"
+RESTARTS = f"{COORDINATOR} restarts"
 REQUESTS = ("Map", "Reduce")
 REPLIES = ("Mapped", "Reduced", "Missing")
 # A restart explains a stall only if it is at most this many seconds ago.
@@ -218,10 +219,6 @@ def _cite_job(past: Past) -> Evidence:
     return cite(first_call(past, "Run"), text, at_request=True)
 
 
-def _cite_restart(boot: Step, attribute: str = "") -> Evidence:
-    return cite(boot, f"{COORDINATOR} restarts", attribute=attribute)
-
-
 # --- A wrong result
 
 
@@ -274,7 +271,7 @@ def _miscount_story(past: Past, word: str, count: int, expected: int, ending: Ev
     if right:
         last = right[-1]
         clause = f"the right count has reached the coordinator from {last.reply.sender}"
-        restarts = [_cite_restart(boot) for boot in past.boots(COORDINATOR, since=last.time)]
+        restarts = [cite(boot, RESTARTS) for boot in past.boots(COORDINATOR, since=last.time)]
         return Story("counts-not-used", clause, [ending, cite_count(last), *restarts[:1]])
     return Story("miscounted", "", [ending, *map(cite_count, reports[-3:])])
 
@@ -345,7 +342,7 @@ def _forgotten_progress(past: Past, executions: list[Execution]) -> Story | None
                 evidence = [
                     repeats[0].cite_start(", although it was done"),
                     _cite_arrival(past, done.reply, f"is told that {task} is done"),
-                    _cite_restart(restart, _where_recorded(past, done.reply)),
+                    cite(restart, RESTARTS, attribute=_where_recorded(past, done.reply)),
                     done.execution.cite_start(),
                 ]
                 clause = f"the restarted coordinator runs {task} again"
@@ -373,6 +370,9 @@ def _unused_reply(past: Past, executions: list[Execution]) -> Story | None:
         done.execution.cite_start(),
         _cite_arrival(past, done.reply, f"gets {done.reply.sender}'s reply after {done.wait}"),
     ]
+    steps = past.steps(COORDINATOR, since=done.execution.request.time)
+    runs = [step for step in steps if step.changed and step.message and step.message.kind == "Run"]
+    evidence += [cite(run, f"{COORDINATOR} gets Run, and changes its state") for run in runs[:1]]
     clause = f"{task} is given out again, although {done.reply.sender} has finished it"
     hint = (
         f"The reply comes after {done.wait}. Is the coordinator still waiting for it by then? If "
@@ -520,26 +520,20 @@ def why_slow(past: Past, result: Envelope) -> Story:
     """Find a task that has waited while a worker had nothing to do."""
     executions = _executions(past)
     story = _straggler_story(past, executions) or _idle_story(past, executions)
-    story = story or _timeline(past, executions)
+    story = story or _timeline(past, executions, result)
     ending = cite(result, f"{COORDINATOR} sends the Result")
     return Story(story.diagnosis, story.clause, [*story.evidence, ending])
 
 
-def _timeline(past: Past, executions: list[Execution]) -> Story:
+def _timeline(past: Past, executions: list[Execution], result: Envelope) -> Story:
     """Show when each phase has ended, without naming a cause."""
     evidence = [_cite_job(past)]
     for kind in ("Mapped", "Reduced"):
-        if last := _end_of_phase(executions, kind):
-            evidence.append(_cite_end_of_phase(past, last))
-    task_count = len({execution.task for execution in executions})
-    clause = f"its {task_count} tasks are given out {len(executions)} times"
-    return Story("slow", clause if len(executions) > task_count else "", evidence)
-
-
-def _end_of_phase(executions: list[Execution], kind: str) -> Report | None:
-    """Return the last reply of this kind that is the first for its task."""
-    reports = _first_reports(executions, kind)
-    return reports[-1] if reports else None
+        last_reports = _first_reports(executions, kind)[-1:]
+        evidence += [_cite_end_of_phase(past, last) for last in last_reports]
+    wait = result.time - last_reports[0].time if last_reports else 0.0
+    clause = f"the Result is sent only {wait:.1f} s after the last reduce task is done"
+    return Story("slow", clause if wait > TASK_WAIT else "", evidence)
 
 
 def _cite_end_of_phase(past: Past, last: Report) -> Evidence:
@@ -599,12 +593,12 @@ def _straggler_story(past: Past, executions: list[Execution]) -> Story | None:
 
 def _idle_story(past: Past, executions: list[Execution]) -> Story | None:
     """Tell of a task that begins well after it could have, although a worker was free."""
-    last_map = _end_of_phase(executions, "Mapped")
+    mapped = _first_reports(executions, "Mapped")
     for execution in executions:
         if execution is not _of_task(executions, execution.task)[0]:
             continue
         time = execution.request.time
-        last_awaited = last_map if execution.request.kind == "Reduce" else None
+        last_awaited = mapped[-1] if mapped and execution.request.kind == "Reduce" else None
         ready = last_awaited.time if last_awaited else first_call(past, "Run").time
         if time < ready + TASK_WAIT:
             continue

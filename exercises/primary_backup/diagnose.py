@@ -260,7 +260,7 @@ def _cite_takeover(past: Past, reply: Envelope, key: str) -> list[Evidence]:
         if isinstance(data, dict):
             value = f"{key} = {brief(repr(data[key]))}" if key in data else f"no value for {key}"
             text += f", and its store has {value}"
-        return [cite(step, text)]
+        return [cite(step, text, attribute="store.data")]
     return []
 
 

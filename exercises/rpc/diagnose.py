@@ -391,10 +391,11 @@ def _why_executed_again(past: Past, write: Call) -> Cause | None:
             return Cause(lowering.diagnosis, f"{fact}. {lowering.hint}", facts)
         hint = f"{fact}. Does it reject a request whose reply it has discarded?"
         return Cause("late-duplicate", hint, [*evidence, _cite_done(release), *restart])
-    if restart:
+    boots = [boot for boot in past.boots(SERVER) if first.seq < boot.seq < second.seq]
+    if any(first.interrupted or boot.after != boot.before for boot in boots):
         hint = f"{fact}, after a restart. {SAVED_TOGETHER}"
         return Cause("duplicate-after-crash", hint, evidence + restart)
-    advice = "Does it recognize a duplicate by client and number, and send the saved reply?"
+    advice = "Does it still have the saved reply, and look it up by client and number?"
     return Cause("duplicate-executed", f"{fact}. {advice}", evidence)
 
 

@@ -42,6 +42,7 @@ class Account(NamedTuple):
 
     evidence: list[Evidence]
     hint: str = ""
+    explains_move: bool = False
 
 
 def _cite_last_changes(past: Past, shard: int) -> list[Evidence]:
@@ -102,7 +103,8 @@ def anomaly(past: Past, kind: str, write: Call, read: Call, key: str) -> Cause:
     if move is None or move.time <= write.time - MOVE_DURATION:
         return _with_doubt_about_log(past, in_logs)
     hint = f"Shard {shard}, which holds {key}, changed owners at {move.time:.3f} s"
-    return _with_doubt_about_log(past, Cause(f"{kind}-in-move", hint, with_owners))
+    cause = in_logs if account.explains_move else Cause(kind, hint, with_owners)
+    return _with_doubt_about_log(past, cause._replace(diagnosis=f"{kind}-in-move"))
 
 
 def _account(past: Past, kind: str, write: Call, read: Call, key: str) -> Account:
@@ -174,7 +176,8 @@ def _old_copy(past: Past, entries: list[Entry], commands: Commands, key: str) ->
     if not copies:
         return None
     writes = [entry.cite(write) for entry, call in commands if call is write]
-    return Account([*cite_copy(past, copies[0], key, word), *writes])
+    hint = f"A command with an older copy of {key} was applied after the write"
+    return Account([*cite_copy(past, copies[0], key, word), *writes], hint, explains_move=True)
 
 
 def _other_group(commands: Commands) -> Account:

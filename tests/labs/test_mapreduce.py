@@ -130,3 +130,29 @@ def test_each_stage_begins_with_the_failure_that_its_text_describes(stage, part,
     assert violation.diagnosis == diagnosis
     assert any(fact in evidence.text for evidence in violation.evidence)
     assert all(evidence.text.startswith(evidence.node) for evidence in violation.evidence)
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_late_result_is_not_blamed_on_backups():
+    late_coordinator = """
+class Coordinator(Coordinator):
+    def result(self):
+        self.after(3.0, self.answer, self._reply, super().result())
+"""
+    program = program_after("mapreduce", 4) + late_coordinator
+    violation = MAPREDUCE.run(program, "straggler", 0).violation
+    assert "3.0 s after the last reduce task is done" in violation.message
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_job_that_begins_anew_shows_the_repeated_run():
+    program = """
+class Coordinator(Node):
+    @on(Run)
+    async def run(self, msg, sender):
+        self.todo = list(msg.maps)
+        while self.todo:
+            await self.call("w1", Map(self.todo.pop(0)), timeout=None)
+"""
+    violation = MAPREDUCE.run(program, "parallel", 0).violation
+    assert any("gets Run" in evidence.text for evidence in violation.evidence)

@@ -109,3 +109,12 @@ def test_a_hint_points_at_the_slip(old, new, part, words):
 )
 def test_a_wrong_command_is_not_blamed_on_a_crash_a_retry_or_another_client(old, new, part):
     assert {violation.hint for violation in violations(old, new, part)} == {""}
+
+
+def test_a_discarded_reply_is_not_blamed_on_a_restart_that_has_lost_nothing():
+    old = "        if name in self.replies:\n"
+    hints = [
+        found.hint for found in violations(old, f"        self.replies = {{}}\n{old}", "crash")
+    ]
+    assert hints
+    assert all("still have the saved reply" in hint for hint in hints), hints

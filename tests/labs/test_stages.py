@@ -216,3 +216,18 @@ def test_no_program_inherits_a_drawn_line_that_names_an_attribute_which_it_lacks
     for program in [*programs, *suite.correct.values()]:
         trace = part.run(suite.build(program), seed=0).trace
         assert Director(trace).since()["problems"] == []
+
+
+@pytest.mark.parametrize(
+    ("lab", "stage", "words"),
+    [
+        ("paxos", 4, "never tries again"),
+        ("primary-backup", 6, "In the restart, store.data"),
+        ("raft-snapshots", 6, "saves only `snapshot`"),
+        ("sharded-store", 4, "older copy of plums"),
+    ],
+)
+def test_the_first_report_of_a_stage_shows_its_idea(lab: str, stage: int, words: str) -> None:
+    suite = lab_suite(lab)
+    program = suite.build(program_after(lab, stage - 1))
+    assert words in result_text(suite.exercise.stage(stage).evaluate(program, stops_early=True))

@@ -424,10 +424,10 @@ def cite_entry(past: Past, node: str, index: int, at: Step | None = None) -> lis
 def cite_last_write(past: Past, node: str, before: Step) -> list[Evidence]:
     """Return evidence of a server's last write to its disk before a step, or else []."""
     writes = [step for step in past.steps(node) if step.written and step.seq < before.first]
-    return [
-        cite(write, f"{node} last writes to its disk: {', '.join(map(str, write.written))}")
-        for write in writes[-1:]
-    ]
+    if not writes:
+        return []
+    keys = " and ".join(f"`{key}`" for key in writes[-1].written)
+    return [cite(writes[-1], f"{node} last writes to its disk, and saves only {keys}")]
 
 
 def cite_commit(past: Past, index: int, node: str | None = None) -> list[Evidence]:
