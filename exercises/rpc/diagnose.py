@@ -392,7 +392,9 @@ def _why_executed_again(past: Past, write: Call) -> Cause | None:
         hint = f"{fact}. Does it reject a request whose reply it has discarded?"
         return Cause("late-duplicate", hint, [*evidence, _cite_done(release), *restart])
     boots = [boot for boot in past.boots(SERVER) if first.seq < boot.seq < second.seq]
-    if any(first.interrupted or boot.after != boot.before for boot in boots):
+    restored = [(boot.after[name], first.before[name]) for boot in boots for name in first.changed]
+    is_undone = any(not value or value == old_value for value, old_value in restored)
+    if restart and (first.interrupted or is_undone):
         hint = f"{fact}, after a restart. {SAVED_TOGETHER}"
         return Cause("duplicate-after-crash", hint, evidence + restart)
     advice = "Does it still have the saved reply, and look it up by client and number?"

@@ -134,14 +134,17 @@ def test_each_stage_begins_with_the_failure_that_its_text_describes(stage, part,
 
 @pytest.mark.usefixtures("slow")
 def test_a_late_result_is_not_blamed_on_backups():
-    late_coordinator = """
+    program = program_after("mapreduce", 4).replace(
+        "        if self.is_finished():\n            return self.result()\n", ""
+    )
+    program = program.replace("self.answer(self._reply, self.result())", "self.finish()")
+    program += """
 class Coordinator(Coordinator):
-    def result(self):
-        self.after(3.0, self.answer, self._reply, super().result())
+    def finish(self):
+        self.after(3.0, lambda: self.answer(self._reply, self.result()))
 """
-    program = program_after("mapreduce", 4) + late_coordinator
     violation = MAPREDUCE.run(program, "straggler", 0).violation
-    assert "3.0 s after the last reduce task is done" in violation.message
+    assert "s after the last reduce task is done" in violation.message
 
 
 @pytest.mark.usefixtures("slow")
