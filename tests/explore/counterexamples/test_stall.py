@@ -307,7 +307,7 @@ def test_the_losses_of_a_lossy_link_are_not_counted_as_faults():
     assert len(faults) > 1 and all(fault.is_incidental for fault in faults)
 
 
-def test_a_lane_that_is_down_beside_a_row_gets_the_row_of_its_restart():
+def test_a_lane_that_is_down_beside_a_row_gets_the_row_of_its_crash():
     cluster = Cluster(Node, size=3)
     cluster.run(0.1)
     cluster.crash("n1")
@@ -319,4 +319,5 @@ def test_a_lane_that_is_down_beside_a_row_gets_the_row_of_its_restart():
     never = Violation("it never happens", seq=len(cluster.trace) - 1, time=cluster.now)
     run = FailingRun(recording_of(cluster.trace), cluster.trace, never)
     shown = [step for step in run.steps if step.fault == "pause"] + run.steps[-1:]
-    assert "n1 restarts" in [fault.caption for fault in nearest_faults(run, faults_of(run), shown)]
+    rows = [fault.caption for fault in nearest_faults(run, faults_of(run), shown)]
+    assert "n1 crashes, and is down for 0.1 s" in rows
