@@ -321,3 +321,11 @@ def test_a_lane_that_is_down_beside_a_row_gets_the_row_of_its_crash():
     shown = [step for step in run.steps if step.fault == "pause"] + run.steps[-1:]
     rows = [fault.caption for fault in nearest_faults(run, faults_of(run), shown)]
     assert "n1 crashes, and is down for 0.1 s" in rows
+
+
+def test_a_setting_from_the_start_is_no_long_fault():
+    cluster = Cluster(Node, size=3)
+    cluster.link("n1", "n2", latency=1.0)
+    cluster.run(20.0)
+    cluster.link(latency=None)
+    assert fault_rows(cluster) == []
