@@ -130,3 +130,32 @@ def test_each_stage_begins_with_the_failure_that_its_text_describes(stage, part,
     assert violation.diagnosis == diagnosis
     assert any(fact in evidence.text for evidence in violation.evidence)
     assert all(evidence.text.startswith(evidence.node) for evidence in violation.evidence)
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_late_result_is_not_blamed_on_backups():
+    program = program_after("mapreduce", 4).replace(
+        "        if self.is_finished():\n            return self.result()\n", ""
+    )
+    program = program.replace("self.answer(self._reply, self.result())", "self.finish()")
+    program += """
+class Coordinator(Coordinator):
+    def finish(self):
+        self.after(3.0, lambda: self.answer(self._reply, self.result()))
+"""
+    violation = MAPREDUCE.run(program, "straggler", 0).violation
+    assert "s after the last reduce task is done" in violation.message
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_job_that_begins_anew_shows_the_repeated_run():
+    program = """
+class Coordinator(Node):
+    @on(Run)
+    async def run(self, msg, sender):
+        self.todo = list(msg.maps)
+        while self.todo:
+            await self.call("w1", Map(self.todo.pop(0)), timeout=None)
+"""
+    violation = MAPREDUCE.run(program, "parallel", 0).violation
+    assert any("gets Run" in evidence.text for evidence in violation.evidence)
