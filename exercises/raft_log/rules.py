@@ -31,6 +31,7 @@ from labkit.protocols.raft.invariants import (
     cite_commit,
     cite_entry,
     cite_last_write,
+    cite_logs,
     command_in_words,
 )
 
@@ -404,10 +405,12 @@ def _false_acknowledgement(past: Past, reply: Envelope) -> Violation | None:
                 "but they do not"
             )
             differing_index = _first_difference(entries, leader_entries, limit=index)
+            logs = {follower: whole_log(past, step.after), leader: log_of(past, leader)}
             evidence = [
                 cite_change(step, "log", f"acknowledges index {index}"),
                 *cite_entry(past, follower, differing_index),
                 *cite_entry(past, leader, differing_index),
+                cite_logs(step, logs, differing_index),
             ]
             cause = diagnose.false_acknowledgement(past, reply)
             return cause.violation(text, [follower, leader], evidence)

@@ -57,12 +57,15 @@ def shapes_in(svg: ElementTree.Element, attribute: str, value: str) -> list[Elem
         ("restart", ["n1 restarts", "value: 7 → 0"]),
         ("cost", ["limit 2", "3 retries", "0.1 s 0.4 s"]),
         ("exception", ["n1 runs tick() on a timer, and raises ZeroDivisionError"]),
-        ("lasting state", ["n1 value 7", "n2 value 0", "at the end"]),
     ],
 )
 def test_each_kind_of_failure_has_its_drawing(kind, phrases):
     words = words_in(svg_of(failure(kind)))
     assert [phrase for phrase in phrases if phrase not in words] == [], words
+
+
+def test_a_figure_has_no_cards_below_its_rows():
+    assert "at the end" not in words_in(svg_of(failure("lasting state")))
 
 
 @pytest.mark.parametrize(("kind", "count"), [("history", 2), ("absence", 1), ("exception", 0)])

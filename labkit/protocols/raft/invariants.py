@@ -12,7 +12,7 @@ They read these public attributes of a server:
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from labkit import Cluster
@@ -43,6 +43,8 @@ from labkit.protocols.raft.diagnose import (
 # Seconds after which every connected server has heard from a new leader. Until then, an election
 # timer that was set earlier may still expire.
 SETTLING_TIME = 0.5
+# Two entries of each log show whether one is shifted against the other.
+MAX_COMPARED_ENTRIES = 2
 MAX_QUOTED = 24  # a command of more characters is abbreviated in a finding
 QUOTED_PREFIX = 8  # how many characters of a longer text are enough to recognize it
 
@@ -421,6 +423,23 @@ def cite_entry(past: Past, node: str, index: int, at: Step | None = None) -> lis
     return []
 
 
+def cite_logs(step: Step, logs: Mapping[str, Sequence[Any]], index: int) -> Evidence:
+    """Return evidence of how some logs go on from the index at which they differ.
+
+    Args:
+        step: The step after which the logs are as given.
+        logs: The whole log of each server.
+        index: The first index that is shown, from 1.
+    """
+    clauses = []
+    for node, log in logs.items():
+        entries = [entry_in_words(entry) for entry in log[index - 1 :][:MAX_COMPARED_ENTRIES]]
+        if len(log) >= index + MAX_COMPARED_ENTRIES:
+            entries.append("…")
+        clauses.append(f"{node} has [{', '.join(entries)}]")
+    return cite(step, f"from index {index} on, {' and '.join(clauses)}", attribute="log")
+
+
 def cite_last_write(past: Past, node: str, before: Step) -> list[Evidence]:
     """Return evidence of a server's last write to its disk before a step, or else []."""
     writes = [step for step in past.steps(node) if step.written and step.seq < before.first]
@@ -544,6 +563,9 @@ def _logs_differ(past: Past, step: Step) -> Violation | None:
                 for shown_by in (step, first_step)
                 for fact in cite_entry(past, shown_by.node, index, at=shown_by)
             ]
+            if other != node:
+                logs = {node: log, other: memory.logs[other]}
+                evidence.append(cite_logs(step, logs, differing_index))
             return mismatch(step).violation(text, [other, node], evidence)
     return None
 

@@ -109,6 +109,13 @@ def test_a_violation_says_what_happened_where_and_to_whom(property, changes, say
     assert property(states(*changes[:1])) is None or len(changes) == 1
 
 
+def test_log_matching_cites_both_logs_from_where_they_differ() -> None:
+    trace = states(("n1", {"log": [A1, B1, A2, B2]}), ("n2", {"log": [A1, A1]}))
+    assert log_matching(trace).evidence[-1].text == (
+        "from index 2 on, n2 has [a of term 1] and n1 has [b of term 1, a of term 2, …]"
+    )
+
+
 def test_consistent_logs_satisfy_all_of_rafts_safety_properties() -> None:
     trace = states(
         ("n1", {"term": 1, "role": "leader", "log": [A1], "commit_index": 1, "last_applied": 1}),

@@ -4,7 +4,7 @@ import pytest
 
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import requests_answered
-from labkit.check import Rule, Violation
+from labkit.check import Rule, Violation, cite
 from labkit.explore import Experiment, Plan, SystemModel, Timetable
 from labkit.explore.counterexamples.counterexample import counterexample_of
 from labkit.explore.counterexamples.explanation import explain
@@ -126,6 +126,34 @@ def test_retries_to_a_node_that_is_down_are_shown_with_their_number(is_traced):
 @pytest.mark.parametrize(("program", "repeats"), [(Deaf, True), (Varied, False)])
 def test_only_equal_steps_are_said_to_repeat(program, repeats):
     assert ("such steps" in stall(program).text()) == repeats
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_stall_opens_on_the_message_that_is_ignored():
+    class Ignoring(Node):
+        @on(Look)
+        def ignore(self, msg, sender):
+            pass
+
+        @on(Fetch)
+        def serve(self, msg, sender):
+            return Done()
+
+    def scenario(s):
+        s.invoke("c1", "n1", Look(), timeout=None)
+        s.wait(0.1)
+        s.invoke("c2", "n1", Fetch(), timeout=None)
+        s.wait(0.1)
+
+    def cite_all(past):
+        facts = [cite(step, "n1 is asked") for step in past.steps("n1") if step.message]
+        return Violation("c1 still waits", ["n1"], evidence=facts)
+
+    rule = Rule("Progress", "Everybody gets a reply.", "liveness")
+    rule.on_end(cite_all)
+    experiment = Experiment(Ignoring, scenario, [rule], SystemModel(1), as_written=True)
+    found = counterexample_of(experiment, experiment.run(Plan(0)), model=None, shrinking=0)
+    assert "Look" in found.recording.steps[found.diagram.opening - 1].text
 
 
 def diagram_of(cluster):
