@@ -93,8 +93,10 @@ def test_a_labs_check_shows_its_track_and_task_once_and_then_the_diagram(lab: La
     expect(cell.locator(".lk-track")).to_contain_text("points so far")
     for part in (".lk-track", ".lk-news", ".lk-task"):
         expect(cell.locator(part)).to_be_in_viewport(ratio=1)
-    cell.get_by_text("Hint 1").click()
+    cell.locator(".lk-folds > details > summary").click()
     expect(cell.locator(".lk-folds details[open] > div")).to_be_visible()
+    # With its long title, this stage's track is wider than the window.
+    assert cell.locator(".lk-track").bounding_box()["height"] < 30
 
     shift_enter(page, 2, "center")
     cell = shift_enter(page, 3, "center")

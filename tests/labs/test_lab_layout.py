@@ -61,6 +61,13 @@ def test_a_hint_quotes_only_what_the_checks_can_say(name: str) -> None:
 
 
 @pytest.mark.parametrize("lab", COURSE.labs, ids=lambda lab: lab.name)
+def test_no_hint_quotes_the_name_of_a_rule_which_a_report_folds_away(lab: Lab) -> None:
+    page = "\n".join(cell.source for cell in cells.read(lab.solved).cells)
+    rules = [rule for part in load(lab.name).parts for rule in getattr(part, "rules", ())]
+    assert not [rule.title for rule in rules if f'If the report says "{rule.title}"' in page]
+
+
+@pytest.mark.parametrize("lab", COURSE.labs, ids=lambda lab: lab.name)
 def test_a_lab_that_scores_cost_does_not_promise_full_marks_for_correctness(lab: Lab) -> None:
     parts = load(lab.name).parts
     has_measure = any(getattr(part, "measure", None) for part in parts)
