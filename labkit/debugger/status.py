@@ -98,9 +98,8 @@ def status_of(case: Case, rerun: Rerun) -> Status:
     judgement = case.judge(rerun)
     violation_text = ""
     if violation := judgement.violation:
-        violation_text = (
-            f"Violated at {violation.time:.3f} s: {violation.property}: {violation.message}."
-        )
+        found = f"Violation found at {violation.time:.3f} s"
+        violation_text = f"{found}: {violation.property}: {violation.message}."
     note = ""
     if judgement.problem:
         note = f"The rules cannot judge this run: {judgement.problem}"

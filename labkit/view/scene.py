@@ -111,7 +111,7 @@ class Scene:
         if self.flights:
             parts.append(f"{count_of(len(self.flights), 'message')} in flight")
         if self.mark:
-            prefix = "violated here: " if self.mark["kind"] == "violation" else ""
+            prefix = "violation found: " if self.mark["kind"] == "violation" else ""
             parts.append(f"{prefix}{self.mark['label']}")
         return "; ".join(parts)
 

@@ -56,7 +56,7 @@ def test_the_first_animation_fits_its_frame_and_has_only_three_buttons(page: Pag
     assert page.frames[1].evaluate(FITS)
 
 
-def test_a_compact_replay_states_the_violation_once(page: Page):
+def test_a_compact_replay_states_the_violation_without_blaming_its_last_step(page: Page):
     cluster = village()
     cluster.client("joe").invoke(
         "n1", cluster.trace.message(next(cluster.trace.select("send"))), timeout=0.1
@@ -73,9 +73,8 @@ def test_a_compact_replay_states_the_violation_once(page: Page):
     }
     page.set_content(Replay(cluster, marks=[mark], layout="compact").fragment())
     player = page.frame_locator("iframe")
-    # A report has the verdict above the replay.
-    expect(player.locator(".lk-words")).to_have_text("Violated here")
-    expect(player.locator(".labkit-view")).not_to_contain_text(label)
+    expect(player.locator(".lk-words")).to_contain_text(label)
+    expect(player.locator(".labkit-view")).not_to_contain_text("Violated here")
     expect(player.locator(".lk-marked:not([data-disc]) .lk-name")).to_have_text(["joe", "n1", "n2"])
     expect(player.locator(".lk-marked:not([data-disc])")).to_have_count(3)
     assert page.locator("iframe").bounding_box()["height"] <= 420 and page.frames[1].evaluate(FITS)

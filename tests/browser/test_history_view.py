@@ -32,7 +32,7 @@ def test_a_violation_is_marked_and_the_order_before_it_is_numbered(page: Page, t
     expect(view.locator(".lk-verdict")).to_contain_text("✗ not linearizable (register)")
     expect(view.locator(".lk-op-wrong")).to_have_count(1)
     expect(view.locator(".lk-op-wrong title")).to_have_text("a-client-with-a-long-name: Read → 1")
-    expect(page.locator(".lk-banner")).to_contain_text("Violated here")
+    expect(page.locator(".lk-banner")).to_contain_text("Violation found at")
     view.locator(".lk-verdict button").click()
     expect(view.locator(".lk-op-row .lk-note")).to_contain_text("it fits no valid order")
     points = view.locator(".lk-op-point text").all_text_contents()

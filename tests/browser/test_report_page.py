@@ -113,7 +113,16 @@ def test_two_equal_reports_on_one_page_do_not_interfere(page: Page, report):
     expect(first.locator("iframe")).to_be_hidden()
 
 
-def test_both_buttons_open_at_the_chosen_event_and_follow_a_later_choice(page: Page, report):
+def test_the_animation_plays_from_the_start_although_the_violation_is_chosen(page: Page, report):
+    page.set_content(f"<!DOCTYPE html>{report}")
+    choose(page, "the read returns 0")
+    page.get_by_role("button", name="Animation").click()
+    player = page.frame_locator("iframe")
+    expect(player.get_by_role("button", name="Pause")).to_be_visible()
+    expect(player.locator(".lk-banner")).to_contain_text("Violation found at")
+
+
+def test_the_animation_and_the_debugger_follow_the_chosen_event(page: Page, report):
     steps = {step.captions[0]: step for step in failure("restart").steps if step.captions}
     events = [steps["n1 restarts"], steps["the read returns 0"]]
     page.set_content(f"<!DOCTYPE html>{report}")

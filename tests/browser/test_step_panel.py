@@ -255,6 +255,18 @@ def test_a_step_that_was_not_saved_is_no_link(page, document):
     expect(panel.locator("> header").get_by_role("link")).to_have_count(0)
 
 
+def test_a_boot_recalls_only_the_values_that_read_differently_now(page, document):
+    timer = "<Timer stand #1>"
+    step_of(document, DEPOSITING).update(kind="boot")
+    step_of(document, DEPOSITING)["changes"] += [
+        {"name": "self.timer", "attribute": "timer", "before": timer, "after": timer},
+        {"name": "self.term", "attribute": "term", "before": "3", "after": "0"},
+    ]
+    chips = open_step(page, document, DEPOSITING).locator(".lk-write")
+    expect(chips.filter(has_text="term")).to_contain_text("before the crash")
+    expect(chips.filter(has_text="timer")).not_to_contain_text("before the crash")
+
+
 def test_what_no_line_shows_is_listed_below_the_code(page, document):
     step = step_of(document, DEPOSITING)
     step["timers"] = ["cancels <Timer retry #2>"]

@@ -32,7 +32,7 @@ def after_first_sale(kind):
 def test_a_session_opens_at_the_violation_and_goes_back_to_before_it(kind):
     session = debug(failure(kind))
     assert session.violation == failure(kind).violation
-    assert "Violated at" in repr(session)
+    assert "Violation found at" in repr(session)
     assert session.back().violation is None
 
 

@@ -65,7 +65,7 @@ def test_ten_thousand_events_stay_below_300_kilobytes():
 def test_a_replay_opens_at_the_violation_and_describes_it():
     replay = Replay(eventful_run())
     assert replay.moment.mark["label"].startswith("two leaders at once")
-    assert "Violated at" in replay.fragment()
+    assert "Violation found at" in replay.fragment()
     assert "two leaders at once" in repr(replay)
 
 

@@ -34,5 +34,5 @@ def test_a_missed_deadline_is_marked_at_its_own_time_and_not_at_the_last_event()
 
     report = explore(Sleeper, rules=[in_time], progress=False)
     fragment = Replay(report.counterexample.trace).fragment()
-    assert "Violated at 0.500 s" in fragment
+    assert "Violation found at 0.500 s" in fragment
     assert "A counterexample for Sleeper." in fragment

@@ -10,7 +10,7 @@ import { isVsCode } from "../base/vs_code.js";
 const SETTLE_MILLISECONDS = 400;
 
 /**
- * Let the buttons below a diagram open the animation or the debugger, at the chosen event.
+ * Let the buttons below a diagram play the animation, or open the debugger at the chosen event.
  * @param {Element} screen
  */
 function linkReplay(screen) {
@@ -21,11 +21,14 @@ function linkReplay(screen) {
   const buttons = [...doors.querySelectorAll("button")];
   const iframe = player.querySelector("iframe");
 
-  const showChosenEvent = () => {
+  /** @param {Event} [event] The reader's choice of an event, if that has caused the call. */
+  const showChosenEvent = (event) => {
     const openDoor = buttons.find((button) => button.ariaPressed === "true");
     /** @type {HTMLInputElement | null} */
     const choice = screen.querySelector("input:checked");
-    const step = Number(choice?.value) || null;
+    // The animation plays from its start, until the reader chooses an event while it is open.
+    const playsFromStart = openDoor?.value === "animation" && !event;
+    const step = playsFromStart ? null : Number(choice?.value) || null;
     const message = { labkit: "show-step", step, view: openDoor?.value };
     if (openDoor) iframe.contentWindow?.postMessage(message, "*");
   };
@@ -37,7 +40,10 @@ function linkReplay(screen) {
       if (!player.hidden) doors.scrollIntoView({ block: "start" });
     });
   }
-  screen.addEventListener("change", showChosenEvent);
+  // The arrow keys click too. Unlike "change", this also reports a click on the chosen event.
+  for (const choice of screen.querySelectorAll("input")) {
+    choice.addEventListener("click", showChosenEvent);
+  }
   // The replay is loaded only once it is shown, and then says so.
   globalThis.addEventListener("message", ({ source, data }) => {
     if (source === iframe.contentWindow && data?.labkit === "replay") showChosenEvent();

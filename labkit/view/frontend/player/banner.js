@@ -100,7 +100,8 @@ export class Banner {
     if (key === this.drawnKey) return;
     this.drawnKey = key;
 
-    const heading = isAtCursor ? "Violated here" : `Violated at ${formatSeconds(violation.time)}`;
+    // If something has never happened, no step or moment is to blame: it is only noticed then.
+    const heading = `Violation found at ${formatSeconds(violation.time)}`;
     const onclick = () => this.goTo(violation.seq);
     this.element.classList.toggle("lk-here", isAtCursor);
     setChildren(

@@ -168,6 +168,9 @@ export function changeChip(owner, change) {
   const { name, before, after, is_rot: isRot } = change;
   const value = { name, place: name, text: after ?? "(deleted)", use: "write", changes: [change] };
   if (isRot) return valueChip(owner, { ...value, before }, "before this code ran");
-  if (!wasLostInCrash(change, owner.step)) return valueChip(owner, { ...value, before });
+  // A new timer, for example, has the same text as the one that the crash has ended.
+  if (before === after || !wasLostInCrash(change, owner.step)) {
+    return valueChip(owner, { ...value, before });
+  }
   return valueChip(owner, value, ["(was ", valueText(before), " before the crash)"]);
 }
