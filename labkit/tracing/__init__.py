@@ -21,9 +21,10 @@ from labkit.tracing.recording import (
     Value,
     Visit,
 )
-from labkit.tracing.sources import HIDDEN_CODE_NOTICE, REFERENCE_LABEL
+from labkit.tracing.sources import GIVEN_CELLS_VARIABLE, HIDDEN_CODE_NOTICE, REFERENCE_LABEL
 
 __all__ = [
+    "GIVEN_CELLS_VARIABLE",
     "GIVEN_LABEL",
     "HIDDEN_CODE_NOTICE",
     "REFERENCE_LABEL",

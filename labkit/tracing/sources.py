@@ -17,6 +17,8 @@ from labkit.tracing.recording import Source
 from labkit.tracing.statements import Definition, definitions_in
 
 REFERENCE_LABEL = "the reference code"  # how that of the answer to a unit's task begins
+# A unit's given code stands in cells, like the learner's. This global variable has their labels.
+GIVEN_CELLS_VARIABLE = "_labkit_given_cells"
 HIDDEN_CODE_NOTICE = "The lines of reference solutions and of the lab's checks are not shown."
 
 # "hidden" code is followed for what it reads, but its lines are never shown: the nodes of a lab's
@@ -71,7 +73,8 @@ def origin_of(frame: FrameType) -> Origin:
         return "hidden"
     if not linecache.getlines(filename, frame.f_globals):  # It is generated code.
         return "foreign"
-    return "given" if filename == GIVEN_LABEL else "own"
+    given_labels = (GIVEN_LABEL, *frame.f_globals.get(GIVEN_CELLS_VARIABLE, ()))
+    return "given" if filename in given_labels else "own"
 
 
 def _module_name(filename: str, namespace: Mapping[str, Any]) -> str:

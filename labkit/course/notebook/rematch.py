@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import wraps
 from typing import Any, Literal, NamedTuple
@@ -23,7 +23,6 @@ from labkit.engine.trace.descriptions import join_names
 from labkit.errors import BudgetExceeded, LabkitError
 from labkit.explore.counterexamples.counterexample_view import ended
 from labkit.kernel import main_loop
-from labkit.view import Replay
 from labkit.view.fallback import Fallback
 
 # An attack that fails is judged to the end of its run. A run that never comes to rest is shown for
@@ -104,18 +103,6 @@ class Rematch:
     def find(self, name: str) -> Any:
         """Return the fix if this is the `name` of faulty code, and otherwise the unit's object."""
         return self._find_given(self._repair.replaces.get(name, name))
-
-    def draw(self, document: Mapping[str, Any]) -> Replay:
-        """Return the animation of another attack on the fix, without a debugger.
-
-        It looks like the challenge if it has the same nodes, which the challenge's focus presumes.
-        """
-        run = {key: value for key, value in document.items() if key != "debugger"}
-        with quietly():
-            own_nodes = Attempt(self.challenge, find=self.find).cluster.ids
-        if set(run["nodes"]) != set(own_nodes):
-            return Replay(run, layout="compact")
-        return Replay(run, layout="compact", **vars(self.challenge.focus.for_any_run()))
 
     def record_win(self, attempt: Attempt) -> str:
         """Keep an `attempt` that has broken the fix. Return a warning if it cannot be stored."""

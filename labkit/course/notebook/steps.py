@@ -61,7 +61,7 @@ from labkit.explore.counterexamples.muted_output import is_worth_repeating, outp
 from labkit.explore.runs.experiment import Plan
 from labkit.kernel import shell
 from labkit.message import Message
-from labkit.tracing import REFERENCE_LABEL
+from labkit.tracing import GIVEN_CELLS_VARIABLE, REFERENCE_LABEL
 from labkit.view import Replay
 from labkit.view.director import Focus
 
@@ -100,20 +100,6 @@ _VERDICT_HTML = """
   {% if guide %}<div class="next">{{ guide|safe }}</div>{% endif %}
 </div>
 """
-_NEW_ATTACK_HTML = """
-<div class="said violated">
-  <strong>{{ message|safe }}</strong>
-  {% for remark in remarks %}{{ remark|safe }}{% endfor %}
-</div>
-{{ picture|safe }}
-<div class="after">
-  {% if story %}
-    <details><summary>The diagram of this run, and your code</summary>{{ story|safe }}</details>
-  {% endif %}
-  {{ hints|safe }}
-  {{ footer|safe }}
-</div>
-"""
 _AFTER_EDIT = "After an edit, run the edited cell, then this one."
 
 
@@ -126,10 +112,9 @@ class StepVerdict:
         passed: Whether the code is correct.
         wrong: Whether the code has a mistake.
         counterexample: The run that shows the mistake, if one does.
-        failing_trace: The run that shows the mistake, if a function has found it.
-        picture: A replay of a passing run, as HTML.
+        picture: A folded replay of a run that is no counterexample, as HTML.
         remarks: Notes about earlier failures, and about output and breakpoints.
-        rematch: The challenge that the code repairs, with that code in it.
+        rematch: The challenge that the code repairs, with that code in it, if its view follows.
         replayed: What has come of the learner's own attack there.
     """
 
@@ -137,17 +122,10 @@ class StepVerdict:
     passed: bool = False
     wrong: bool = False
     counterexample: Counterexample | None = None
-    failing_trace: Trace | None = None
     picture: str = ""
     remarks: tuple[Remark, ...] = ()
     rematch: Rematch | None = None
     replayed: Replayed | None = None
-
-    @property
-    def is_too_narrow(self) -> bool:
-        """Whether the code is a fix that stops the learner's own attack, but fails the check."""
-        replayed = self.replayed
-        return self.wrong and replayed is not None and replayed.kind in ("stopped", "outdated")
 
 
 class StepCard(Card):
@@ -183,7 +161,7 @@ def step(name: str) -> StepCard:
     The program is the one that `submit` judges: the learner's definitions, with the course's own
     given code. If it does not pass, the reference code replaces it in the notebook's namespace, so
     that later cells work. If the step repairs a challenge, the code faces the learner's own attack
-    first, and they can go on attacking it.
+    first. If that attack still works, or if the code passes, they can go on attacking it.
 
     Args:
         name: The step's name.
@@ -247,7 +225,12 @@ def check_step(check: StepCheck, notebook: dict[str, Any], unrun_edit: str = "")
     task = next(task for task in outline.tasks if task.check.name == check.name)
     answer = answer_in(executed_cells(notebook), task, outline)
     sources = executed_program(task, outline, notebook)
-    verdict = _verdict(check, answer, UnitProgram(sources), notebook)
+    program = UnitProgram(sources)
+    given_sources = {cell.source for cell in outline.cells}
+    given_labels = {label for label, source in sources if source in given_sources}
+    # A task's cell is the learner's, even if they have not changed it yet.
+    program.namespace[GIVEN_CELLS_VARIABLE] = given_labels - dict(answer.sources).keys()
+    verdict = _verdict(check, answer, program, notebook)
     remember_verdict(sources, notebook, passed=verdict.passed)
     record_step(check.name, verdict.passed, notebook)
 
@@ -387,8 +370,11 @@ def _face_attack(
     last_failure.remember(None)
     if replayed.kind != "works":
         searched = _run_check(check, program, failures)
-        if replayed.kind == "unplayable" and not searched.passed:
-            return searched  # A live view would only hang or fail, as the replay has.
+        if not (searched.passed or replayed.still_works):
+            # One failure at a time: the live view would show another run than the verdict's.
+            remark = Remark(f"{replayed.headline}, but the check found this.")
+            remarks = (remark,) if searched.wrong and replayed.attempt else ()
+            return replace(searched, remarks=(*remarks, *searched.remarks))
         # If the check fails too, its debugger explains an exception better than the replay does.
         if not (searched.passed and replayed.still_works):
             verdict = replace(searched, picture="")  # The live view takes its place.
@@ -417,7 +403,7 @@ def _call(check: StepCheck, judged: Callable[..., Any], program: UnitProgram) ->
         failing_trace = failing_trace_of(error)
         if failing_trace is not None:
             failing_trace.mark(len(failing_trace) - 1, message)
-        return StepVerdict(message, wrong=True, failing_trace=failing_trace)
+        return StepVerdict(message, wrong=True, picture=_folded_replay(failing_trace, None))
     if isinstance(feedback, str):
         return StepVerdict(feedback, passed=True)
     message, trace = feedback
@@ -473,15 +459,14 @@ def _card(
 
     remarks = (*_remarks_on_attack(verdict), *verdict.remarks)
     hints = _hints_html(check, verdict)
-    if verdict.is_too_narrow:
-        body = _new_attack_html(verdict, remarks, hints, footer)
-    elif verdict.counterexample is not None:
+    if verdict.counterexample is not None:
         body = story_html(
             verdict.counterexample,
             remarks=remarks,
             folded_hints=hints,
             after_edit=_AFTER_EDIT,
             footer=footer,
+            is_for_beginner=True,
         )
     else:
         body = markup(
@@ -498,33 +483,9 @@ def _card(
         )
     html = verdict_html(f"{warning_html(warning)}{body}")
     card = StepCard(html, f"{warning}\n{verdict.message}".strip(), verdict.counterexample)
-    if verdict.rematch is None or verdict.replayed is None or verdict.is_too_narrow:
+    if verdict.rematch is None or verdict.replayed is None:
         return card
     return _RepairCard(card, verdict.rematch, verdict.replayed)
-
-
-def _new_attack_html(
-    verdict: StepVerdict, remarks: Sequence[Remark], hints: str, footer: str
-) -> str:
-    """Show how the check has broken a fix: a sentence and a picture, with the diagram folded."""
-    assert verdict.rematch is not None
-    picture = ""
-    story = ""
-    if counterexample := verdict.counterexample:
-        picture = verdict.rematch.draw(counterexample.picture).fragment()
-        story = story_html(counterexample, after_edit=_AFTER_EDIT)
-    elif (trace := verdict.failing_trace) is not None:
-        picture = verdict.rematch.draw(trace.document()).fragment()
-    html = markup(
-        _NEW_ATTACK_HTML,
-        message=with_code(verdict.message),
-        remarks=[remark.html() for remark in remarks],
-        picture=picture,
-        story=story,
-        hints=hints,
-        footer=footer,
-    )
-    return str(html)
 
 
 def _remarks_on_attack(verdict: StepVerdict) -> list[Remark]:
@@ -534,11 +495,9 @@ def _remarks_on_attack(verdict: StepVerdict) -> list[Remark]:
         return []
     if replayed.attempt is None:
         return [Remark(replayed.sentence)]
-    if not verdict.wrong:
-        return []
     if replayed.still_works:
         return [Remark(f"{replayed.headline}: see the last picture below.")]
-    return [Remark(f"{replayed.headline}, but the check found this.")]
+    return []
 
 
 def _css_class(verdict: StepVerdict) -> str:

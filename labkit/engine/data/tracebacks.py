@@ -55,9 +55,12 @@ class SourceLocation(NamedTuple):
         return linecache.getline(self.file, self.line).strip()
 
     def __str__(self) -> str:
-        """Cite the line, as in "line 7 of In [3], in ping: `self.count += 1`"."""
-        citation = f"line {self.line} of {label_of(self.file)}, in {self.function}"
+        """Cite the line, as in "line 7 of ping.py, in ping: `self.count += 1`"."""
+        label = label_of(self.file)
         code = shorten(self.code, MAX_QUOTED_CHARACTERS + len("…"))
+        # A cell's prompt changes whenever it runs, so its code is the better way to find it.
+        source = "" if code and label.startswith("In [") else f" of {label}"
+        citation = f"line {self.line}{source}, in {self.function}"
         return f"{citation}: `{code}`" if code else citation
 
 

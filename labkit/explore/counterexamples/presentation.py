@@ -67,9 +67,10 @@ def presentation_of(
 def _origin(run: Run, original: Run | None) -> str:
     if isinstance(run.plan.schedule, Schedule):
         return "Found by exhaustive search"
-    origin = f"Seed {run.plan.seed}"
+    # A shrunk run is no longer the seed's own, but the reader need not know about shrinking.
+    origin = f"Seed {run.plan.seed}" if original is None else f"From seed {run.plan.seed}"
     # Shrinking may have replaced the scenario by a script, which draws nothing.
     if workload := (original or run).trace.workload:
         numbers = ", ".join(f"{name}={round(number, 3):g}" for name, number in workload.items())
         origin += f" ({numbers})"
-    return origin if original is None else f"{origin}, shrunk"
+    return origin

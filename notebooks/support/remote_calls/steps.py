@@ -152,7 +152,7 @@ def _charged_twice(past: Past, step: Step) -> Violation | None:
 
 
 paid_once = Rule(
-    "Exactly once", "Ann gets every coffee, and pays for each of them once.", "liveness"
+    "Every coffee", "Ann gets every coffee, and pays for each of them once.", "liveness"
 )
 
 

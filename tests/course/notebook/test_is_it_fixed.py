@@ -122,7 +122,7 @@ def test_an_edit_that_only_changes_the_schedule_does_not_hide_the_bug(session):
     result = session.run("check('first')")
     assert (result.score, result.counterexample.seed) == (0, seed)
     assert result.counterexample.run.plan.variation
-    assert "now passes, but another run violates that rule" in shown(result)
+    assert "now passes, but another run violates the same rule" in shown(result)
     assert session.run("check('first')").parts[0].runs == 1
 
 
@@ -133,7 +133,7 @@ def test_a_real_fix_gets_its_points_and_an_account_of_what_was_tried(session):
     result = session.run("check('first')")
     assert result.score == 10
     for report in result._repr_mimebundle_().values():
-        assert report.count("“No exceptions” is gone: its run and 4 similar runs now pass.") == 1
+        assert report.count("An earlier failure is gone: its run and 4 similar runs now pass.") == 1
     assert not session.run("check('first')").texts("remark")
 
 
@@ -219,7 +219,7 @@ def test_the_first_failing_part_is_shown_whichever_failed_last(check_breaking):
     [
         ("A", []),
         ("B", []),
-        ("C", ["The earlier violation of “A” is gone: its run and 4 similar runs now pass."]),
+        ("C", ["An earlier failure is gone: its run and 4 similar runs now pass."]),
     ],
 )
 def test_the_last_failure_is_mentioned_only_if_its_run_now_passes(check_breaking, rule, remarks):

@@ -4,6 +4,7 @@ import math
 from random import Random
 
 import pytest
+from bs4 import BeautifulSoup
 
 from labkit.authoring import Attempt
 from labkit.check import no_errors
@@ -167,30 +168,41 @@ def test_the_learners_code_stays_under_attack_after_the_reference_has_replaced_i
 
 
 @pytest.mark.usefixtures("slow")
-def test_a_fix_that_is_too_narrow_shows_the_new_attack_and_folds_the_debugger():
-    win()
+@pytest.mark.parametrize("has_won", [True, False])
+def test_a_wrong_fix_gets_the_ordinary_screen_unless_the_attack_still_works(has_won):
+    if has_won:
+        win()
     card = judge(UNIT, "once", LAST_NUMBER)
-    assert type(card) is steps.StepCard  # No live view follows, to play the old attack.
-    shown, folded = card.html.split("<details><summary>The diagram of this run", 1)
-    assert "Your attack no longer works, but the check found this" in shown
-    assert shown.count("<iframe") == folded.count("<iframe") == 1
+    assert type(card) is steps.StepCard  # No live view follows.
+    html = BeautifulSoup(card.html, "html.parser")
+    assert html.select(".said + .lk-failure") and len(html.select("iframe")) == 1
+    assert ("Your attack no longer works, but the check found this" in html.text) == has_won
+    for words in ("no attack to replay", "shrunk", "At most once"):
+        assert words not in html.text
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("unit", "step"), REPAIRS)
-def test_an_attack_that_the_check_finds_is_drawn_without_errors(unit, step):
-    check = steps.find_step(step)
-    no_fix = "\n".join(f"{fix} = {faulty}" for faulty, fix in check.repairs.replaces.items())
-    unfixed = program(unit, step, no_fix)
-    verdict = steps._run_check(check, unfixed, [])
-    if verdict.counterexample is not None:
-        run = verdict.counterexample.picture
-    elif verdict.failing_trace is not None:
-        run = verdict.failing_trace.document()
-    else:
-        return  # This check has no run to show.
-    data = Rematch(check, unfixed.find).draw(run).player_data()
-    assert "debugger" not in data and not data["story"]["problems"]
+def test_a_units_given_code_is_not_shown_as_the_learners():
+    sources = judge(UNIT, "once", LAST_NUMBER).counterexample.recording.sources
+    (own_source,) = [source for source in sources if not source.is_given]
+    assert "        self.last = msg.number" in own_source.lines and len(sources) > 1
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_request_that_times_out_blames_no_step_and_opens_where_the_code_waits():
+    code = """
+class LinearizablePhone(QuorumPhone):
+    async def newest(self):
+        gate = await super().newest()
+        await self.ask(5, gate)
+        return gate
+"""
+    found = judge("quorums", "write back", code).counterexample
+    assert found.diagram.deadline and "violation" not in [step.role for step in found.steps]
+    opening = found.recording.steps[found.diagram.opening - 1]
+    sources = found.recording.sources
+    lines = [sources[line.source].lines[line.number - 1].strip() for line in opening.lines]
+    assert "await self.ask(5, gate)" in lines
 
 
 def test_a_message_is_found_again_among_others_that_the_fix_sends():

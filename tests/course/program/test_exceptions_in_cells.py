@@ -30,37 +30,37 @@ HANDLER = "class Faulty(Pinger):\n    @on(Ping)\n    "
 PROGRAMS = {
     "in another cell": (
         HANDLER + "def ping(self, msg, sender):\n        first([])",
-        "(line 17 of In [1], in first: `return items[0]`)",
+        "(line 17, in first: `return items[0]`)",
     ),
     "in labkit": (
         HANDLER + "def ping(self, msg, sender):\n        self.send('nobody', msg)",
-        "(line 4 of In [2], in ping: `self.send('nobody', msg)`)",
+        "(line 4, in ping: `self.send('nobody', msg)`)",
     ),
     "in the standard library": (
         HANDLER + "def ping(self, msg, sender):\n        random.Random(1).choice([])",
-        "(line 4 of In [2], in ping: `random.Random(1).choice([])`)",
+        "(line 4, in ping: `random.Random(1).choice([])`)",
     ),
     "in a coroutine": (
         HANDLER
         + "async def ping(self, msg, sender):\n        await self.sleep(0.1)\n        1 / 0",
-        "(line 5 of In [2], in ping: `1 / 0`)",
+        "(line 5, in ping: `1 / 0`)",
     ),
     "a result that is no message": (
         HANDLER + "def ping(self, msg, sender):\n        return 1",
-        "(line 3 of In [2], in ping: `def ping(self, msg, sender):`)",
+        "(line 3, in ping: `def ping(self, msg, sender):`)",
     ),
     "a coroutine's result that is no message": (
         HANDLER + "async def ping(self, msg, sender):\n        return await self.sleep(0.1) or 1",
-        "(line 3 of In [2], in ping: `async def ping(self, msg, sender):`)",
+        "(line 3, in ping: `async def ping(self, msg, sender):`)",
     ),
     "a timer without its argument": (
         "class Faulty(Node):\n    def start(self):\n        self.after(0.1, self.ring)\n"
         "    def ring(self, tone):\n        pass",
-        "(line 4 of In [2], in ring: `def ring(self, tone):`)",
+        "(line 4, in ring: `def ring(self, tone):`)",
     ),
     "a missing handler": (
         "class Faulty(Pinger):\n    @on(Pong)\n    def pong(self, msg, sender):\n        pass",
-        "(line 1 of In [2], in Faulty: `class Faulty(Pinger):`)",
+        "(line 1, in Faulty: `class Faulty(Pinger):`)",
     ),
 }
 RUN = "cluster = Cluster(Faulty, size=1, raise_errors=False)\ncluster.run(1.0)\ncluster.trace"
@@ -87,7 +87,7 @@ def test_the_evidence_names_the_call_in_the_other_cell(session: Notebook) -> Non
     session.run(PROGRAMS["in another cell"][0])
     report = session.run("explore(Faulty, strategy='exhaustive', progress=False)")
     (evidence,) = report.counterexample.violation.evidence
-    assert evidence.text.endswith("the call in line 4 of In [2], in ping: `first([])`")
+    assert evidence.text.endswith("the call in line 4, in ping: `first([])`")
 
 
 @pytest.mark.parametrize("name", ["in labkit", "a missing handler"])
