@@ -260,5 +260,5 @@ def test_a_programs_texts_are_never_markup(page: Page):
 
 def test_a_replay_with_a_malformed_debugger_still_plays(page: Page):
     player = open_report(page, debugged_run() | {"debugger": {"steps": [7], "sources": "none"}})
-    expect(player.locator(".lk-words")).to_have_text("Violated here")
+    expect(player.locator(".lk-words")).to_have_text("n1 refuses for good")
     expect(player.locator(".lk-node")).to_have_count(2)
