@@ -366,19 +366,28 @@ def _face_attack(
     """Judge a repair by the learner's own attack, and if it survives that, by the step's check."""
     rematch = Rematch(check, program.find)
     replayed = rematch.replay_own_attacks()
-    verdict = StepVerdict(replayed.sentence, wrong=True)
     last_failure.remember(None)
-    if replayed.kind != "works":
-        searched = _run_check(check, program, failures)
-        if not (searched.passed or replayed.still_works):
-            # One failure at a time: the live view would show another run than the verdict's.
+    broken = StepVerdict(replayed.sentence, wrong=True, rematch=rematch, replayed=replayed)
+    if replayed.kind == "works":
+        return broken
+    verdict = _run_check(check, program, failures)
+    if not verdict.passed:
+        # No live view follows, because it would show another run than the verdict's.
+        if verdict.wrong and replayed.kind in ("stopped", "outdated"):
             remark = Remark(f"{replayed.headline}, but the check found this.")
-            remarks = (remark,) if searched.wrong and replayed.attempt else ()
-            return replace(searched, remarks=(*remarks, *searched.remarks))
-        # If the check fails too, its debugger explains an exception better than the replay does.
-        if not (searched.passed and replayed.still_works):
-            verdict = replace(searched, picture="")  # The live view takes its place.
-    return replace(verdict, rematch=rematch, replayed=replayed)
+            return replace(verdict, remarks=(remark, *verdict.remarks))
+        return verdict
+    if replayed.still_works:
+        return broken
+    # The live view takes the picture's place. If it has no attack to show, a remark says why.
+    remarks = () if replayed.attempt else (Remark(replayed.sentence),)
+    return replace(
+        verdict,
+        picture="",
+        remarks=(*remarks, *verdict.remarks),
+        rematch=rematch,
+        replayed=replayed,
+    )
 
 
 def _run_check(
@@ -457,12 +466,11 @@ def _card(
         names = escape(join_names(check.writes))
         footer = f"<p>Until it passes, the cells below use the reference {names}.</p>"
 
-    remarks = (*_remarks_on_attack(verdict), *verdict.remarks)
     hints = _hints_html(check, verdict)
     if verdict.counterexample is not None:
         body = story_html(
             verdict.counterexample,
-            remarks=remarks,
+            remarks=verdict.remarks,
             folded_hints=hints,
             after_edit=_AFTER_EDIT,
             footer=footer,
@@ -474,7 +482,7 @@ def _card(
             state=_css_class(verdict),
             passed=verdict.passed,
             message=with_code(verdict.message),
-            remarks=[remark.html() for remark in remarks],
+            remarks=[remark.html() for remark in verdict.remarks],
             hints=hints,
             picture=verdict.picture,
             footer=footer,
@@ -486,18 +494,6 @@ def _card(
     if verdict.rematch is None or verdict.replayed is None:
         return card
     return _RepairCard(card, verdict.rematch, verdict.replayed)
-
-
-def _remarks_on_attack(verdict: StepVerdict) -> list[Remark]:
-    """Say what has come of the learner's attack, unless the verdict or the view next to it does."""
-    replayed = verdict.replayed
-    if replayed is None or replayed.sentence == verdict.message:
-        return []
-    if replayed.attempt is None:
-        return [Remark(replayed.sentence)]
-    if replayed.still_works:
-        return [Remark(f"{replayed.headline}: see the last picture below.")]
-    return []
 
 
 def _css_class(verdict: StepVerdict) -> str:
