@@ -260,7 +260,7 @@ def test_attributes_that_a_violation_cites_are_never_left_out(declared):
     cluster.trace.marks.append(Violation("wrong", evidence=evidence, time=0.1).mark(0))
     replay = Replay(cluster, at=0.1)
     assert cited <= set(words(replay.first_frame().svg))
-    card, _ = summary(replay.footage(), "n1", table_width=150)
+    card, _ = summary(replay.footage(), "n1")
     assert cited <= set(words(card.shapes))
 
 

@@ -198,7 +198,8 @@ class LinearizablePhone(QuorumPhone):
         return gate
 """
     found = judge("quorums", "write back", code).counterexample
-    assert found.diagram.deadline and "violation" not in [step.role for step in found.steps]
+    assert found.diagram.deadline == "Time is up"
+    assert "violation" not in [step.role for step in found.steps]
     opening = found.recording.steps[found.diagram.opening - 1]
     sources = found.recording.sources
     lines = [sources[line.source].lines[line.number - 1].strip() for line in opening.lines]
