@@ -47,8 +47,8 @@ class StepCheck:
         writes: The names of the classes or functions that the learner defines, the main one first.
         judged: A `Part`, whose roles may name any class of the notebook, or a function
             `judged(find)` that looks up the learner's code with `find(name)`. The function raises
-            AssertionError if the code is wrong. Otherwise it returns a sentence of feedback, or a
-            pair of that sentence and a trace to replay.
+            AssertionError, with a sentence or a `Counterexample`, if the code is wrong. Otherwise
+            it returns a sentence of feedback, or a pair of that sentence and a trace to replay.
         tells: Returns the feedback for a passing program, given the trace of its first run.
         seeds: The seeds of the runs.
         shrinking: How many events shrinking may simulate. Use 0 if the schedule is irrelevant.

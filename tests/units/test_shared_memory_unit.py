@@ -5,7 +5,7 @@ import pytest
 from labkit.shared_memory import CRITICAL, Array, Lock, Process, Register, search
 from labkit.shared_memory import play as play_schedule
 from tests.harness.plays import play, presses
-from tests.harness.units import rejection, rematch, violations
+from tests.harness.units import judge, rematch, violations
 from notebooks.support.shared_memory import diagrams
 
 
@@ -117,7 +117,10 @@ class Yielding(Polite):
     pass
 """
     assert not rematch("shared-memory", "after you", code).still_works
-    assert "must give way" in rejection("shared-memory", "after you", code)
+    card = judge("shared-memory", "after you", code)
+    assert card.text == "p0 and p1 wait forever, and no process enters."
+    assert "must give way" in card.html
+    assert card.counterexample.steps and "flag[0] ← True" in card.html
 
 
 def test_the_rematch_names_the_exception_that_a_lock_raises():

@@ -24,6 +24,7 @@ from labkit.course.files.unit_files import units_to_search
 from labkit.course.notebook.progress import record_step
 from labkit.course.notebook.rematch import Rematch, Replayed, show
 from labkit.course.notebook.unit_work import (
+    counterexample_in,
     executed_program,
     explain_exception,
     failing_trace_of,
@@ -414,6 +415,9 @@ def _call(check: StepCheck, judged: Callable[..., Any], program: UnitProgram) ->
         feedback = judged(program.find)
     except Exception as error:
         message = explain_exception(error, program)
+        if counterexample := counterexample_in(error):
+            last_failure.remember(counterexample, check.name)
+            return StepVerdict(message, wrong=True, counterexample=counterexample)
         failing_trace = failing_trace_of(error)
         if failing_trace is not None:
             failing_trace.mark(len(failing_trace) - 1, message)

@@ -34,6 +34,7 @@ from labkit.engine.data.tracebacks import program_stack
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
 from labkit.errors import Unreadable
+from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.counterexamples.counterexample_view import ended, sentence, verdict_sentence
 from labkit.tracing import GIVEN_LABEL
 
@@ -192,6 +193,8 @@ def explain_exception(error: Exception, program: UnitProgram) -> str:
     for place in reversed(program_stack(error)):
         if place.file in own_files:
             return f"Your code raised {type(error).__name__}: {error} ({place})."
+    if counterexample := counterexample_in(error):
+        return verdict_sentence(counterexample)
     if failing_trace_of(error) is not None:
         message, _ = error.args[0]
         return ended(message)
@@ -201,6 +204,14 @@ def explain_exception(error: Exception, program: UnitProgram) -> str:
         f"Your code did something that this check does not expect ({type(error).__name__}: "
         f"{error})."
     )
+
+
+def counterexample_in(error: Exception) -> Counterexample | None:
+    """Return the counterexample of an assertion such as `assert is_safe, counterexample`."""
+    match error:
+        case AssertionError(args=[Counterexample() as counterexample]):
+            return counterexample
+    return None
 
 
 def failing_trace_of(error: Exception) -> Trace | None:

@@ -6,6 +6,7 @@ The tasks: the worst schedule of a race, and a lock from two flags.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 from labkit import LabkitError
@@ -83,18 +84,9 @@ def check_lock(find: Callable[[str], Any]) -> str:
     assert list(objects) == ["flag[0]", "flag[1]"], (
         "Use only the two flags, and declare no other shared object."
     )
-    if result.counterexample is not None:
-        # The search must be in the learner's own cell: after a failed check, `Yielding` is the
-        # reference code until that cell is run again.
-        search_advice = (
-            "To see the schedule, add `search(Yielding, 2)` at the end of your cell, and run it."
-        )
-        sentences = [
-            f"{result.counterexample.violation.message}.",
-            _hint(result.counterexample),
-            search_advice,
-        ]
-        raise AssertionError(" ".join(sentence for sentence in sentences if sentence))
+    if (counterexample := result.counterexample) is not None:
+        violation = replace(counterexample.violation, hint=_hint(counterexample))
+        raise AssertionError(replace(counterexample, violation=violation))
     assert result.complete, (
         f"Your lock has more than {MAX_STATES:,} states, so the search cannot tell whether it is "
         f"correct: {result.growth or 'it has too many variables'}."
