@@ -11,6 +11,7 @@ from typing import Any
 
 from labkit import Cluster, Fault, Trace
 from labkit.authoring import (
+    Envelope,
     Evidence,
     Part,
     Past,
@@ -24,6 +25,7 @@ from labkit.authoring import (
     describe_step,
     request,
 )
+from labkit.view.director import join_names
 
 COMPANIES = {"airline": "seat", "hotel": "room"}
 TRIPS = range(1, 101)
@@ -58,13 +60,24 @@ both_or_none = Rule(
 
 
 def _cite_trip(past: Past, trip: int) -> list[Evidence]:
-    """Cite the messages about a trip that the companies have received, and their votes."""
-    facts = []
+    """Cite what the agency does with its last vote on a trip, and what the companies receive."""
+    company_facts = []
+    vote_facts = []
     for step in past.steps():
-        if step.node in COMPANIES and step.message and step.message.fields.get("trip") == trip:
+        if step.message is None:
+            continue
+        if step.node in COMPANIES and _is_about(step.message, trip):
             replies = "".join(f", and replies {reply.kind}" for reply in step.sent)
-            facts.append(cite(step, describe_step(step) + replies))
-    return facts
+            company_facts.append(cite(step, describe_step(step) + replies))
+        elif step.node == "agency" and _is_about(step.message.cause, trip):
+            sends = [f"{sent.kind} to {sent.receiver}" for sent in step.sent]
+            reaction = f"for trip {trip}, and sends {join_names(sends) or 'nothing'}"
+            vote_facts.append(cite(step, f"{describe_step(step)} {reaction}"))
+    return vote_facts[-1:] + company_facts
+
+
+def _is_about(message: Envelope | None, trip: int) -> bool:
+    return message is not None and message.fields.get("trip") == trip
 
 
 @both_or_none.on_end

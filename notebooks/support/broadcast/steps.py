@@ -118,12 +118,44 @@ all_deliver = Rule(
 )
 
 
-def _cite_last_arrivals(past: Past, phone: str, text: str) -> list[Evidence]:
+def _cite_missing_post(past: Past, phone: str, text: str) -> list[Evidence]:
     """Cite where a post got stuck: at this phone if it arrived there, or else at the others."""
     arrivals = [step for step in past.steps() if step.message and step.message["text"] == text]
-    if any(step.node == phone for step in arrivals):
-        arrivals = [step for step in past.steps(phone) if step.message]
-    return [cite(step, describe_step(step)) for step in reversed(arrivals[-3:])]
+    own_arrivals = _first_copies([step for step in arrivals if step.node == phone])
+    if all(_delivers(step, text) for step in own_arrivals):
+        elsewhere = [step for step in arrivals if phone not in (step.node, _author(step))]
+        return [cite(step, describe_step(step)) for step in reversed(elsewhere[-3:])]
+
+    evidence = []
+    for step in sorted(own_arrivals, key=lambda step: _delivers(step, text)):
+        effect = "shows it" if _delivers(step, text) else "does not show it"
+        evidence.append(cite(step, f"{describe_step(step)}, and {effect}"))
+    if any(step.message and step.message.kind == "Stamped" for step in past.steps(phone)):
+        last_news = f"{phone}'s `heard` is {past.state[phone]['heard']} from here on"
+        evidence.append(past.cite(phone, "heard", last_news))
+    return evidence
+
+
+def _first_copies(arrivals: list[Step]) -> list[Step]:
+    """Return the steps in which a phone first learns of a post. Further copies are no news."""
+    first_copies: dict[object, Step] = {}
+    for step in arrivals:
+        assert step.message is not None
+        if step.message.kind == "Typed":
+            first_copies[step] = step
+        elif _author(step) != step.node:
+            first_copies.setdefault((_author(step), step.message["number"]), step)
+    return list(first_copies.values())
+
+
+def _author(arrival: Step) -> str:
+    """Return the phone on which the post that arrives in a step was typed."""
+    assert arrival.message is not None
+    return str(arrival.message.fields.get("origin", arrival.node))
+
+
+def _delivers(step: Step, text: str) -> bool:
+    return text in Counter(step.after["shown"]) - Counter(step.before["shown"])
 
 
 @all_deliver.on_end
@@ -139,7 +171,7 @@ def _find_missing_delivery(past: Past) -> Violation | None:
                     reason += f" {_times(expected[text])}"
                 else:
                     problem = f"never shows “{text}”"
-                evidence = _cite_last_arrivals(past, phone, text)
+                evidence = _cite_missing_post(past, phone, text)
                 return Violation(
                     f"{phone} {problem}, although {reason}", [phone], evidence=evidence
                 )
@@ -214,6 +246,15 @@ def uneven_links(s: Scenario) -> None:
 total_order = Rule("Total order", "All phones deliver the posts in the same order.")
 
 
+def _cite_delivery(past: Past, phone: str, text: str) -> Evidence:
+    """Cite the delivery of a post, with the two values from which `is_stable` has to decide."""
+    step = next(step for step in past.steps(phone) if _delivers(step, text))
+    fact = f"{phone} delivers “{text}”"
+    if stamps := [post["stamp"] for post in past.sent(kind="Stamped") if post["text"] == text]:
+        fact += f", whose stamp is {stamps[0]}, while `heard` is {step.after['heard']}"
+    return cite(step, fact, attribute="shown")
+
+
 @total_order.on_change("shown")
 def _find_different_orders(past: Past, step: Step) -> Violation | None:
     for other in past.nodes:
@@ -223,8 +264,8 @@ def _find_different_orders(past: Past, step: Step) -> Violation | None:
                 continue
             text = f"Post {position} is “{own_text}” at {step.node}, but “{other_text}” at {other}"
             evidence = [
-                cite(step, f"{step.node} delivers “{own_text}”", attribute="shown"),
-                past.cite(other, "shown", f"{other} delivers “{other_text}”", element=other_text),
+                _cite_delivery(past, step.node, own_text),
+                _cite_delivery(past, other, other_text),
             ]
             return Violation(text, [step.node, other], evidence=evidence)
     return None

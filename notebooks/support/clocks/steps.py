@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster, Trace
@@ -22,7 +23,6 @@ from labkit.authoring import (
     StepCheck,
     Violation,
     cite,
-    describe_step,
     request,
 )
 from labkit.view.director import join_names
@@ -107,7 +107,8 @@ def when_quiescent(
 ) -> Rule:
     """Make a rule that calls `check(past, changes, phone)` while no message is in flight.
 
-    It checks every phone before each new change, and at the end of the run.
+    It checks every phone before each new change, and at the end of the run. The violation is
+    placed at the last step that it cites, because the new change is not to blame.
     """
     rule = Rule(title, statement, memory=Changes)
 
@@ -126,16 +127,42 @@ def when_quiescent(
 
         for phone in past.nodes:
             if finding := check(past, past.memory, phone):
-                return finding
+                cited_seqs = {fact.seq for fact in finding.evidence}
+                cited_steps = (step for step in reversed(past.steps()) if step.seq in cited_seqs)
+                return replace(finding, at=next(cited_steps, None))
         return None
 
     return rule
 
 
-def _cite_news(past: Past, phone: str, text: str) -> list[Evidence]:
-    """Cite the step in which a text is typed on a phone, or first reaches it."""
-    arrivals = [step for step in past.steps(phone) if step.message and step.message.contains(text)]
-    return [cite(arrival, describe_step(arrival)) for arrival in arrivals[:1]]
+def _arrival(past: Past, phone: str, text: str) -> Step | None:
+    """Return the step in which a text is typed on a phone, or first reaches it."""
+    arrivals = (step for step in past.steps(phone) if step.message and step.message.contains(text))
+    return next(arrivals, None)
+
+
+def _cite_news(past: Past, phone: str, text: str, effect: str = "") -> list[Evidence]:
+    """Cite the arrival of a text, if there is one. `effect` continues the sentence."""
+    arrival = _arrival(past, phone, text)
+    if arrival is None or arrival.message is None:
+        return []
+    if arrival.message.kind == "Typed":
+        event = f"{arrival.message.sender} types “{text}” on the phone {phone}"
+    else:
+        event = f"{phone} receives “{text}” from {arrival.message.sender}"
+    return [cite(arrival, event + effect)]
+
+
+def _cite_replacement(past: Past, phone: str, old_text: str, new_text: str) -> list[Evidence]:
+    """Cite the arrival of a newer text, and say if the phone did not note what that replaces."""
+    arrival = _arrival(past, phone, new_text)
+    name = next(name for name, text in past.state[phone]["notes"].items() if text == old_text)
+    effect = ""
+    if arrival and arrival.message and name in (arrival.message["seen"] or ()):
+        effect = f". `change.seen` has {name!r}, the name of “{old_text}”"
+        if isinstance(arrival.after["seen"], set) and name not in arrival.after["seen"]:
+            effect += ", but `self.seen` still lacks it"
+    return _cite_news(past, phone, new_text, effect)
 
 
 def _find_stale_screen(past: Past, changes: Changes, phone: str) -> Violation | None:
@@ -144,8 +171,8 @@ def _find_stale_screen(past: Past, changes: Changes, phone: str) -> Violation | 
     shown = past.state[phone]
     if shown["text"] == text:
         return None
-    evidence = _cite_news(past, phone, text)
     if phone == author:
+        evidence = _cite_news(past, phone, text)
         problem = (
             f"{_display_name(phone)} typed “{text}”, but it is not on the screen. "
             "write() must also set "
@@ -177,9 +204,9 @@ def _find_stale_screen(past: Past, changes: Changes, phone: str) -> Violation | 
         hint="A timestamp must exceed every timestamp that its author has seen",
         diagnosis="low-stamp",
         evidence=[
-            *evidence,
-            *_cite_news(past, author, text),
-            past.cite(phone, "stamp", f"{phone}'s stamp becomes {shown['stamp']}"),
+            *_cite_news(past, author, text, f", which sends it with the stamp {stamps[-1]:g}"),
+            *_cite_news(past, phone, text, ", and does not show it"),
+            past.cite(phone, "stamp", f"{phone}'s stamp becomes {shown['stamp']:g}"),
         ],
     )
 
@@ -215,7 +242,7 @@ def _wrong_versions(past: Past, changes: Changes, phone: str) -> Violation | Non
         evidence = [*_cite_news(past, phone, obsolete_text), last_change]
         if replacements:
             newer_text = replacements[0]
-            evidence = _cite_news(past, phone, newer_text) + evidence
+            evidence = _cite_replacement(past, phone, obsolete_text, newer_text) + evidence
             author = _display_name(changes.author[newer_text])
             screen += (
                 f". {author} had seen “{obsolete_text}” when writing “{newer_text}”, "

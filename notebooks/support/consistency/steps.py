@@ -13,6 +13,7 @@ from labkit.authoring import (
     Activity,
     Amount,
     Call,
+    Evidence,
     Part,
     Past,
     Rule,
@@ -88,8 +89,21 @@ def _find_stale_read(past: Past, call: Call) -> Violation | None:
             f"{call.node.title()} has not received that write yet, but msg.since tells it that "
             "there is a newer write for this key"
         )
-        return Violation(text, [call.client], hint, evidence=cite_stall(past, call))
+        evidence = [*cite_stall(past, call), *_cite_write(past, call.request["key"])]
+        return Violation(text, [call.client], hint, evidence=evidence)
     return None
+
+
+def _cite_write(past: Past, key: str) -> list[Evidence]:
+    """Cite the step in which Paris takes Ann's write of a key, and sends Tokyo a copy."""
+    return [
+        cite(
+            copy,
+            f"paris stores Ann's {copy['value']} with the time {copy['time']:g}, and sends a copy",
+        )
+        for copy in past.sent("paris", "Note", to="tokyo")
+        if copy["key"] == key
+    ]
 
 
 answered = Rule("Progress", "A read waits only for a write that its client has seen.", "liveness")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from labkit import Trace
 from labkit.authoring import (
+    Cause,
     Envelope,
     Part,
     Past,
@@ -73,19 +74,41 @@ def _find_missing_euros(past: Past) -> Violation | None:
     euros = past.state["bank"]["euros"] or 0
     if euros == EUROS:
         return None
-    last_requests = {request.sender: request for request in past.sent(to="bank")}
-    lock_requests = [request for request in last_requests.values() if request.kind == "Lock"]
-    evidence = [fact for request in lock_requests[:1] for fact in cite_stall(past, request)]
-    unlocks = [
-        step for step in past.steps("bank") if step.message and step.message.kind == "Unlock"
-    ]
-    evidence += [cite(unlock, describe_step(unlock)) for unlock in unlocks[-1:]]
-    evidence.append(past.cite("bank", "euros", f"the piggy bank has {euros} euros from here on"))
-    hint = ""
-    if lock_requests:
-        hint = f"{lock_requests[0].sender} is still waiting for the lock. Does Unlock release it?"
     text = f"the piggy bank has {euros} of the {EUROS} euros"
-    return Violation(text, ["bank"], hint, evidence=evidence)
+    answered = {reply.request for reply in past.sent("bank")}
+    open_requests = [request for request in past.received("bank") if request not in answered]
+    if not open_requests:
+        return Violation(text, ["bank"], evidence=[past.cite("bank", "euros", text)])
+
+    # An unanswered Unlock may be the reason why an earlier Lock is still waiting.
+    request = min(open_requests, key=lambda request: request.kind != "Unlock")
+    cause = _explain_wait(past, request)
+    return cause.violation(text, ["bank"], cite_stall(past, request))
+
+
+def _explain_wait(past: Past, request: Envelope) -> Cause:
+    """Say what the run shows about a request to which the bank has not replied."""
+    client = request.sender
+    waiting = f"{client} is still waiting for the reply to {request.kind}"
+    for done in past.sent("bank", "Done", to=client, since=request.time):
+        hint = f"{waiting}. A message from `send` is not a reply: the handler must return `Done()`"
+        fact = cite(done, f"the bank sends {client} Done, but not as a reply")
+        return Cause("sent", hint, [fact])
+
+    holder = past.state["bank"].get("holder")
+    if request.kind != "Lock" or holder == client:
+        return Cause("no-reply", f"{waiting}. Does the handler return `Done()`?")
+    if holder is None:
+        hint = f"{waiting}, although `holder` is None. Does the handler wait, and then reply?"
+        return Cause("dropped", hint)
+
+    for step in reversed(past.steps("bank")):
+        if step.message and step.message.sender == holder and step.message.kind == "Unlock":
+            if step.after.get("holder") != holder:
+                break
+            fact = cite(step, f"{describe_step(step)}, but `holder` is still {holder!r}")
+            return Cause("not-released", f"{waiting}. Does Unlock release the lock?", [fact])
+    return Cause("waiting", waiting)
 
 
 def report_savings(trace: Trace) -> str:

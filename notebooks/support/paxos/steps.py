@@ -264,11 +264,18 @@ highest_succeeds = Rule("Progress", "The proposer with the highest number succee
 def _no_sign(past: Past) -> Violation | None:
     if "cho" in dict(signs(past)):
         return None
+    evidence = cite_stall(past, "cho")
+    # Whether an acceptor may stay silent depends on what it has promised.
+    evidence += [
+        cite(promise, f"{promise.sender} promises number {promise['n']}")
+        for fact in evidence[:1]
+        for promise in past.sent(fact.node, "Promise")[-1:]
+    ]
     return Violation(
         "cho never puts up a sign, although her proposal number is the highest",
         ["cho"],
         _explain_stall(past),
-        evidence=cite_stall(past, "cho"),
+        evidence=evidence,
     )
 
 

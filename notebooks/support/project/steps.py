@@ -13,6 +13,7 @@ from typing import Any
 from labkit import Cluster, Trace
 from labkit.authoring import (
     Call,
+    Evidence,
     Part,
     Past,
     Repair,
@@ -24,6 +25,7 @@ from labkit.authoring import (
     cite,
     cite_stall,
     describe_call,
+    describe_value,
 )
 from labkit.explore import Activity, Crashes, Delays, MessageLoss, Partitions, SystemModel
 
@@ -91,7 +93,7 @@ def _find_lost_record(past: Past, trigger: Step | Call) -> Violation | None:
             if call.reply and value not in values:
                 evidence = [
                     past.cite(leader, "role", f"{leader} becomes the leader"),
-                    past.cite(leader, "log", f"{leader} last changes its log"),
+                    past.cite(leader, "log", f"{leader}'s log becomes {describe_value(values)}"),
                     cite(call, describe_call(call)),
                 ]
                 text = f"{leader} leads without “{value}”, which was acknowledged"
@@ -100,6 +102,18 @@ def _find_lost_record(past: Past, trigger: Step | Call) -> Violation | None:
 
 
 agreement = Rule("Agreement", "Below both high watermarks, the two logs are the same.")
+
+
+def _cite_conflict(past: Past, offset: int) -> list[Evidence]:
+    """Cite where each broker got its record at an offset, and when a follower took its role."""
+    evidence = []
+    for broker in BROKERS:
+        stored = f"{broker} stores “{_values(past, broker)[offset]}” at offset {offset}"
+        evidence.append(past.cite(broker, "log", stored, key=offset))
+        if past.state[broker]["role"] == "follower":
+            epoch = past.state[broker]["epoch"]
+            evidence.append(past.cite(broker, "epoch", f"{broker} follows in epoch {epoch}"))
+    return evidence
 
 
 @agreement.on_change("log", "watermark")
@@ -111,7 +125,7 @@ def _find_divergence(past: Past, step: Step) -> Violation | None:
                 f"b1 has committed “{first}” at offset {offset}, and b2 has committed “{second}”",
                 BROKERS,
                 "Before it fetches, a follower must remove every record that the leader lacks",
-                evidence=[past.cite(id, "log", f"{id} last changes its log") for id in BROKERS],
+                evidence=_cite_conflict(past, offset),
             )
     return None
 

@@ -13,6 +13,7 @@ from labkit.authoring import (
     Repair,
     Rule,
     Scenario,
+    Step,
     StepCheck,
     Violation,
     cite,
@@ -127,15 +128,15 @@ never_goes_back = Rule(
 )
 
 
-def _versions_heard(past: Past, call: Call) -> dict[str, int]:
-    """Return the version that each server had sent to a phone when it stopped waiting."""
-    versions = {}
+def _answers_heard(past: Past, call: Call) -> dict[Step, int]:
+    """Return the servers' replies that a phone had when it stopped waiting, with their versions."""
+    answers = {}  # by server
     for step in past.steps(call.node, since=call.time):
         if step.message is not None and step.message.sender in SERVERS:
-            versions[step.message.sender] = step.message["version"]
-        if versions and step.sent:  # the phone replies, or starts to write back
+            answers[step.message.sender] = step, step.message["version"]
+        if answers and step.sent:  # the phone replies, or starts to write back
             break
-    return versions
+    return dict(answers.values())
 
 
 @never_goes_back.on_reply()
@@ -155,13 +156,10 @@ def _find_stale_read(past: Past, call: Call) -> Violation | None:
     )
     earlier_calls = [other for other in past.calls if other.reply is newest_gate]
     evidence = [cite(shown, describe_call(shown)) for shown in (call, *earlier_calls)]
-    answers = [
-        step
-        for step in past.steps(call.node, call.time)
-        if step.message and step.message.sender in SERVERS
-    ]
-    evidence += [cite(answer, describe_step(answer)) for answer in answers[-3:]]
-    heard_versions = _versions_heard(past, call)
+    heard_versions = _answers_heard(past, call)
+    answers = sorted(heard_versions, key=heard_versions.__getitem__)
+    # There is no room for five replies, but the oldest and the newest must both be there.
+    evidence += [cite(answer, describe_step(answer)) for answer in answers[:2] + answers[-2:]]
     if newest_gate["version"] in heard_versions.values():
         hint = (
             "Your phone also received the newer gate. Every `Gate` has a `version`: which reply "

@@ -84,6 +84,12 @@ def _second_leader(past: Past, step: Step) -> Violation | None:
             for vote in past.sent(min(double_voters), "Vote")
             if vote.step and vote.receiver in leaders
         ]
+        if min(double_voters) in leaders:
+            evidence += [
+                cite(request.step, f"{request.sender} votes for itself, and asks for votes")
+                for request in past.sent(min(double_voters), "RequestVote")[:1]
+                if request.step
+            ]
         hint = "A server has one vote. What must it remember once it has cast it?"
         return Violation(
             f"{text}: {min(double_voters)} voted for both",

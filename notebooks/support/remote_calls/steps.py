@@ -23,6 +23,7 @@ from labkit.authoring import (
     cite,
     cite_stall,
     describe_step,
+    describe_value,
 )
 from labkit.explore import Delays, Duplicates, MessageLoss, SystemModel
 from labkit.view.director import Focus
@@ -151,12 +152,10 @@ def _charged_twice(past: Past, step: Step) -> Violation | None:
     )
 
 
-paid_once = Rule(
-    "Exactly once", "Ann gets every coffee, and pays for each of them once.", "liveness"
-)
+all_served = Rule("Progress", "Ann gets every coffee, and is charged its price.", "liveness")
 
 
-@paid_once.on_end
+@all_served.on_end
 def _wrong_bill(past: Past) -> Violation | None:
     cups = _cups_received(past)
     paid = _cups_paid_for(past)
@@ -250,11 +249,15 @@ def _mixed_up_bill(past: Past, bill: Envelope) -> Violation | None:
     if bill.receiver not in DRINKS:
         return None  # The scenario reports the guest who gets no bill.
     guest = bill.receiver.title()
-    evidence = [cite(bill, f"the waiter sends {guest} the bill")]
+    evidence = [cite(bill, f"the waiter sends {guest} {describe_value(bill.message)}")]
 
     number = list(DRINKS).index(bill.receiver) + 1
     if bill["number"] != number:
-        evidence.append(past.cite("waiter", "guests", "the waiter last changes self.guests"))
+        evidence += [
+            cite(step, f"{describe_step(step)}, and `guests` is now {step.after['guests']}")
+            for step in past.steps("waiter")
+            if step.message and step.message.kind == "Buy"
+        ]
         return Violation(
             f"{guest} was guest {number}, but got the bill with the number {bill['number']}",
             ["waiter"],
@@ -298,7 +301,7 @@ BAD_LINE = SystemModel(
     clusters={"shop": "DeduplicatingShop", "ann": "Ann"},
     faults=(MessageLoss(), Delays(), Duplicates()),
 )
-ONCE = Adversary(1, BAD_LINE, bad_line, (at_most_once, paid_once), runs=ATTACKS)
+ONCE = Adversary(1, BAD_LINE, bad_line, (at_most_once, all_served), runs=ATTACKS)
 STEPS = (
     StepCheck(
         "once",

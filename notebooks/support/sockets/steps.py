@@ -31,6 +31,25 @@ WORDS = ["I am", "not", "angry"]
 PIECE_SIZES = {1000: "in one piece", 7: "in pieces of 7 bytes", 1: "byte by byte"}
 
 
+class _CheckingReader(asyncio.StreamReader):
+    """Explains a size that is no number. asyncio would report a comparison in its own code."""
+
+    async def read(self, n: int = -1) -> bytes:
+        return await super().read(_require_number(n))
+
+    async def readexactly(self, n: int) -> bytes:
+        return await super().readexactly(_require_number(n))
+
+
+def _require_number(size: Any) -> int:
+    if not isinstance(size, int):
+        raise TypeError(
+            f"the reader needs a number of bytes, but got {size!r}. The length is the first "
+            "element of the tuple that `struct.unpack` returns"
+        )
+    return size
+
+
 def _decode_in_pieces(
     read_frame: Callable[[Any], Coroutine[Any, Any, Any]], orders: list[Any], size: int
 ) -> list[Any]:
@@ -40,7 +59,7 @@ def _decode_in_pieces(
     """
     bodies = [json.dumps(order).encode() for order in orders]
     stream = b"".join(struct.pack(">I", len(body)) + body for body in bodies)
-    reader = asyncio.StreamReader()
+    reader = _CheckingReader()
     pieces = [stream[start : start + size] for start in range(0, len(stream), size)]
     messages = []
     for _ in orders:
@@ -75,10 +94,7 @@ def check_frames(find: Callable[[str], Any]) -> str:
         except TypeError as error:
             if "coroutine" in str(error):
                 raise AssertionError("Every call to `readexactly` needs an `await`") from None
-            raise AssertionError(
-                f"{error}. Convert the four bytes with `struct.unpack`, which returns a "
-                "one-element tuple"
-            ) from None
+            raise
         assert decoded == ORDERS, f"The guest sent {ORDERS}, but your function returned {decoded}"
 
     try:

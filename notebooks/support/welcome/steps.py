@@ -105,7 +105,10 @@ def _find_talkers(past: Past) -> Violation | None:
         f"Everyone has heard the rumour, but at {last.time:.1f} s {last.sender} still sends "
         f"{last.kind} to {last.receiver}"
     )
-    return Violation(text, [last.sender, last.receiver], evidence=cite_traffic(late_messages))
+    evidence = cite_traffic(late_messages)
+    # What becomes of a copy that arrives shows why its sender does not stop.
+    evidence += cite_stall(past, last.sender, kind=last.kind, to=last.receiver)
+    return Violation(text, [last.sender, last.receiver], evidence=evidence)
 
 
 def report_silence(trace: Trace) -> str:
