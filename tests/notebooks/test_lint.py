@@ -84,6 +84,16 @@ def dead_links(path: Path) -> Iterator[str]:
     return dead_links_in(text, path.parent)
 
 
+def names_that_only_the_opening_imports(path: Path) -> Iterator[str]:
+    """A learner may skip the opening, whose cell is folded."""
+    if not path.is_relative_to(REPOSITORY / "solutions" / "units"):
+        return
+    cells = [cell for cell in read(path).cells if cell.cell_type == "code"]
+    code = "\n".join(cell.source for cell in cells if cell.id != OPENING_ID)
+    if "challenge(" in code and not re.search(r"import .*\bchallenge\b", code):
+        yield "only the opening imports `challenge`"
+
+
 def dead_links_in(markdown: str, folder: Path) -> Iterator[str]:
     glossary_anchors = {entry.anchor for entry in entries()}
     for file, anchor in LINK_TO_FILE.findall(markdown):
@@ -103,6 +113,7 @@ def dead_links_in(markdown: str, folder: Path) -> Iterator[str]:
         players_widgets_or_timings,
         outputs_in_a_learners_copy,
         dead_links,
+        names_that_only_the_opening_imports,
     ],
 )
 def test_no_notebook_has_a_flaw(find_flaws: Callable[[Path], Iterator[str]]) -> None:
