@@ -203,6 +203,19 @@ def definition_of(culprit: Any) -> SourceLocation | None:
     )
 
 
+def only_return_in(definition: SourceLocation) -> SourceLocation | None:
+    """Return the line in which a function returns a value, if it has exactly one such line."""
+    lines = [
+        statement.lineno
+        for node in _syntax_nodes(definition.file)
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
+        and node.lineno == definition.line
+        for statement in ast.walk(node)
+        if isinstance(statement, ast.Return) and statement.value
+    ]
+    return definition._replace(line=lines[0]) if len(lines) == 1 else None
+
+
 def _class_definition(cls: type) -> SourceLocation | None:
     """Find a class through one of its methods, because Python does not know its cell."""
     for member in vars(cls).values():

@@ -189,6 +189,20 @@ def test_a_handler_that_returns_a_non_message_gets_an_error():
     with pytest.raises(NodeError) as raised:
         pair(Caller, Odd).run(2.0)
     assert "a handler returned 21: it must return None, or a Message" in str(raised.value)
+    assert "return msg.n" in str(raised.value)
+
+
+def test_a_reply_that_cannot_be_sent_is_blamed_on_its_return_statement():
+    class Vague(Node):
+        @on(Ask)
+        async def ask(self, msg, sender):
+            if msg.n < 0:
+                return
+            return Answer(None)
+
+    with pytest.raises(NodeError) as raised:
+        pair(Caller, Vague).run(2.0)
+    assert "return Answer(None)" in str(raised.value)
 
 
 @pytest.mark.parametrize(
