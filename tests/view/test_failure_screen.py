@@ -22,6 +22,7 @@ from tests.debugger import programs
 from tests.debugger.contradictions import false_diagram
 from tests.view.failures import (
     KINDS,
+    Copy,
     Fragile,
     Get,
     Put,
@@ -90,6 +91,31 @@ def test_a_reply_through_a_node_without_a_lane_is_dashed_and_unnamed():
     nodes = {step.number: step.node for step in counterexample.steps}
     assert (nodes[arrow.start], arrow.receiver) == ("n1", "c2")
     assert len(shapes_in(svg_of(counterexample), "stroke-dasharray", "4 3")) == 1
+
+
+def test_a_reply_that_a_peers_request_sets_off_comes_from_the_node_that_replies():
+    class Prompted(Register):
+        def start(self):
+            super().start()
+            if self.id == "n1":
+                self.after(0.5, self.send, "n2", Copy(0))
+
+        @on(Get)
+        def get(self, msg, sender):
+            self._later = self.later()
+            return self._later
+
+        @on(Copy)
+        def copy(self, msg, sender):
+            if msg.value == 0:
+                self.answer(self._later, Value(0))
+
+    counterexample = failing(Prompted, write_and_read(), fresh_reads, is_traced=False)
+    violation = replace(counterexample.violation, nodes=("n1",))
+    counterexample = replace(counterexample, violation=violation)
+    (arrow,) = [arrow for arrow in counterexample.diagram.arrows if arrow.receiver == "c2"]
+    nodes = {step.number: step.node for step in counterexample.steps}
+    assert (nodes[arrow.start], arrow.label) == ("n2", "Value")
 
 
 @pytest.mark.parametrize("kind", KINDS)
