@@ -71,7 +71,8 @@ def _shows_an_answer(cell: Any) -> bool:
 def _folded(pictures: list[dict[str, str]]) -> dict[str, str]:
     """Return one MIME bundle that shows these pictures after a click."""
     html = markup(_FOLDED, pictures=[_as_html(picture) for picture in pictures])
-    return {"text/html": str(html), "text/plain": _DEFAULT_DESCRIPTION}
+    text = "\n".join(picture["text/plain"] for picture in pictures)
+    return {"text/html": str(html), "text/plain": text}
 
 
 def _as_html(picture: dict[str, str]) -> str:

@@ -56,6 +56,7 @@ def test_a_release_folds_all_pictures_of_a_spoiler(tmp_path: Path) -> None:
     (output,) = cells.read(unit.notebook).cells[1].outputs
     html = output.data["text/html"]
     assert html.startswith("<details>") and html.count("<img") == 2
+    assert output.data["text/plain"] == "A run.\nA run."
 
 
 @pytest.mark.parametrize(
