@@ -29,6 +29,11 @@ def test_the_choice_to_advance_by_clicking_is_remembered_for_later_animations(pa
     expect(player.get_by_label("Click to advance")).not_to_be_checked()
 
 
+def test_an_animation_that_waits_in_the_middle_of_a_run_says_where_it_starts(page: Page, tmp_path):
+    page.goto(Replay(raft_run(), start=0.1).save(tmp_path / "raft.html").as_uri())
+    expect(page.locator(".lk-words")).to_contain_text("The animation starts at 0.1")
+
+
 def test_a_long_title_is_never_cut(page: Page, tmp_path):
     page.set_viewport_size({"width": 500, "height": 900})
     title = "Does the cluster find a new leader soon after the old one has crashed?"
