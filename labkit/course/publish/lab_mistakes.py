@@ -32,7 +32,7 @@ def invariant_problems(exercise: Exercise) -> Iterator[str]:
             )
 
 
-def _ignores_condition(function: ast.FunctionDef) -> bool:
+def _ignores_condition(function: ast.FunctionDef | ast.AsyncFunctionDef) -> bool:
     # The lack of a `return` alone proves nothing, because a helper may assert.
     nodes = [node for statement in function.body for node in ast.walk(statement)]
     if any(map(_may_report_violation, nodes)):

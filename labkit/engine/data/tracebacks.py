@@ -205,14 +205,9 @@ def definition_of(culprit: Any) -> SourceLocation | None:
 
 def only_return_in(definition: SourceLocation) -> SourceLocation | None:
     """Return the line in which a function returns a value, if it has exactly one such line."""
-    lines = [
-        statement.lineno
-        for node in _syntax_nodes(definition.file)
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
-        and node.lineno == definition.line
-        for statement in ast.walk(node)
-        if isinstance(statement, ast.Return) and statement.value
-    ]
+    function = function_at(definition)
+    nodes = ast.walk(function) if function else ()
+    lines = [node.lineno for node in nodes if isinstance(node, ast.Return) and node.value]
     return definition._replace(line=lines[0]) if len(lines) == 1 else None
 
 
@@ -263,10 +258,10 @@ def assertion_message(error: Exception) -> str:
     return f"{sentence}: {message}" if message else sentence
 
 
-def function_at(place: SourceLocation) -> ast.FunctionDef | None:
+def function_at(place: SourceLocation) -> ast.FunctionDef | ast.AsyncFunctionDef | None:
     """Return the syntax tree of the function whose `def` is at a line, or None if there is none."""
     for node in _syntax_nodes(place.file):
-        if isinstance(node, ast.FunctionDef) and node.lineno == place.line:
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.lineno == place.line:
             return node
     return None
 
