@@ -3,6 +3,7 @@
 import pytest
 
 from tests.harness.units import judge, rejection
+from tests.units.test_shards_unit import ACCEPTS_DUPLICATES, RETRIES_SLOWLY
 
 pytestmark = pytest.mark.usefixtures("slow")
 
@@ -85,6 +86,15 @@ class TwoPhaseAgency(Agency):
         if No() not in votes:
             self.broadcast(Decision(trip, True))
 """
+VOTES_FOR_ANY_LOG = """
+class Choosy(Choosy):
+    def may_lead(self, log):
+        return True
+"""
+NEVER_GUARDS = """
+class Guarded(Cache):
+    pass
+"""
 NEVER_TRUNCATES = """
 class FixedBroker(FixedBroker):
     async def truncate(self):
@@ -111,6 +121,9 @@ def rows(unit: str, step: str, code: str) -> dict[str, str]:
         ("broadcast", "one order", STABLE_IF.format("all(heard > stamp"), "is {'bob': 33"),
         ("consistency", "fresh", NEVER_WAITS, "paris stores Ann's pizza"),
         ("quorums", "ask enough", HIGHEST_NUMBER, "phone3 receives Gate(version=3, number=53)"),
+        ("caching", "guard the cache", NEVER_GUARDS, "the cache's `price` is"),
+        ("raft-log", "who may lead", VOTES_FOR_ANY_LOG, "while its own log is ["),
+        ("shards", "one owner", ACCEPTS_DUPLICATES + RETRIES_SLOWLY, "items in the basket"),
         ("raft-election", "one vote each", VOTES_FOR_ALL, "votes for itself"),
         ("paxos", "keep a promise", STRICT_ACCEPT, "alpha promises number 3"),
         ("atomic-commit", "both or none", NEVER_ABORTS, "for trip 58, and sends nothing"),

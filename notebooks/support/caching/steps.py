@@ -144,9 +144,10 @@ def _find_stale_read(past: Past, read: Call) -> Violation | None:
         f"Dora's price of €{latest.request['price']} is confirmed, and then {read.client} reads "
         f"€{read.reply['price']}"
     )
+    copy = past.state["cache"]["price"]
     evidence = [
         cite(read, describe_call(read)),
-        past.cite("cache", "price", "the cache's copy changes for the last time"),
+        past.cite("cache", "price", f"the cache's `price` is {copy} from here on"),
         cite(latest, describe_call(latest)),
     ]
     return Violation(text, [read.client, "cache"], diagnosis="stale", evidence=evidence)

@@ -12,6 +12,7 @@ from labkit import Node, Trace
 from labkit.authoring import (
     Call,
     Envelope,
+    Evidence,
     Part,
     Past,
     Repair,
@@ -24,6 +25,7 @@ from labkit.authoring import (
     cite_stall,
     describe_call,
     describe_step,
+    describe_value,
     show,
 )
 from labkit.check import ClusterState
@@ -92,6 +94,11 @@ def _guests(past: Past, node: str) -> list[str]:
     return [entry.command for entry in past.state[node]["log"] or ()]
 
 
+def _cite_log(past: Past, node: str) -> Evidence:
+    log = describe_value(_guests(past, node))
+    return past.cite(node, "log", f"{node}'s log is {log} from here on")
+
+
 three_have_it = Rule("Majority replication", "A write is acknowledged only when a majority has it.")
 
 
@@ -107,7 +114,7 @@ def _find_early_acknowledgement(past: Past, done: Envelope) -> Violation | None:
     hint = "How many of the five servers must have the entry for it to survive the loss of any two?"
     text = f"{done.sender} told Ann that {show(guest)} is saved, but {who_has_it}"
     evidence = [cite(done, f"{done.sender} replies with Done")]
-    evidence += [past.cite(node, "log", f"{node} last changes its log") for node in holders]
+    evidence += [_cite_log(past, node) for node in holders]
     return Violation(text, holders, hint, evidence=evidence)
 
 
@@ -164,12 +171,14 @@ def _find_incomplete_leader(past: Past, step: Step) -> Violation | None:
     )
     evidence = [
         cite(step, f"{describe_step(step)}, and becomes leader", attribute="role"),
-        past.cite(step.node, "log", f"{step.node} last changes its log"),
+        _cite_log(past, step.node),
         cite(write, describe_call(write)),
     ]
     if step.message and step.message.step:
         vote = step.message.step
-        evidence.insert(1, cite(vote, f"{vote.node} votes for {step.node}"))
+        voters_log = describe_value([entry.command for entry in vote.after["log"] or ()])
+        fact = f"{vote.node} votes for {step.node}, while its own log is {voters_log}"
+        evidence.insert(1, cite(vote, fact))
     return Violation(text, [step.node], hint, evidence=evidence)
 
 

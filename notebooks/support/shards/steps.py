@@ -123,11 +123,12 @@ def _find_lost_item(past: Past, step: Step) -> Violation | None:
         hint = ""
         if basket and step.message in past.received("new", "Basket")[1:]:
             hint = "The basket has arrived a second time, and Ann has added to it since"
+        old_basket = f"new now has {len(step.before['basket'] or [])} items in the basket"
         evidence = [
             cite(
                 step, f"{describe_step(step)}, and loses item {lost_items[0]}", attribute="basket"
             ),
-            past.cite("new", "basket", "new last changed the basket", at=past.steps("new")[-2:][0]),
+            past.cite("new", "basket", old_basket, at=past.steps("new")[-2:][0]),
         ]
         return Violation(
             f"item {lost_items[0]} was in the basket, but has been lost",
