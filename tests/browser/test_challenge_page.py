@@ -204,7 +204,8 @@ def test_a_win_marks_what_is_wrong_and_what_is_lost(page: Page):
     expect(view.box.locator(".lk-marked .lk-name")).to_have_text(["n2", "n3"])
     expect(view.node("n3").locator(".lk-block:nth-child(2).lk-block-wrong")).to_have_text("ping")
     expect(view.node("n2").locator(".lk-block-lost")).to_have_text("pong")
-    expect(view.box.locator(".lk-drop")).to_have_text("dropped: Ping")
+    # In this layer, the trail of another message cannot run over the words.
+    expect(view.box.locator(".lk-picture .lk-drop")).to_have_text("dropped: Ping")
 
 
 def test_the_nodes_stay_where_they_are_when_an_element_first_appears(page: Page):
