@@ -152,10 +152,12 @@ def _charged_twice(past: Past, step: Step) -> Violation | None:
     )
 
 
-all_served = Rule("Progress", "Ann gets every coffee, and is charged its price.", "liveness")
+paid_once = Rule(
+    "Every coffee", "Ann gets every coffee, and pays for each of them once.", "liveness"
+)
 
 
-@all_served.on_end
+@paid_once.on_end
 def _wrong_bill(past: Past) -> Violation | None:
     cups = _cups_received(past)
     paid = _cups_paid_for(past)
@@ -301,7 +303,7 @@ BAD_LINE = SystemModel(
     clusters={"shop": "DeduplicatingShop", "ann": "Ann"},
     faults=(MessageLoss(), Delays(), Duplicates()),
 )
-ONCE = Adversary(1, BAD_LINE, bad_line, (at_most_once, all_served), runs=ATTACKS)
+ONCE = Adversary(1, BAD_LINE, bad_line, (at_most_once, paid_once), runs=ATTACKS)
 STEPS = (
     StepCheck(
         "once",

@@ -2,7 +2,7 @@
 
 from labkit.authoring import Adversary, Scenario
 from labkit.explore import Delays, Duplicates, MessageLoss, Partitions, Pauses, SystemModel
-from notebooks.support.remote_calls.steps import YEAR_SECONDS, all_served, every_cup
+from notebooks.support.remote_calls.steps import YEAR_SECONDS, every_cup, paid_once
 
 MODEL = SystemModel(
     clusters={"shop": "DeduplicatingShop", "ann": "RetryingClient"},
@@ -15,4 +15,4 @@ def bad_line(s: Scenario) -> None:
     s.wait(YEAR_SECONDS)
 
 
-GUARANTEES = (Adversary(1, MODEL, bad_line, (every_cup, all_served), runs=300),)
+GUARANTEES = (Adversary(1, MODEL, bad_line, (every_cup, paid_once), runs=300),)
