@@ -47,11 +47,11 @@ PROGRAMS = {
     ),
     "a result that is no message": (
         HANDLER + "def ping(self, msg, sender):\n        return 1",
-        "(line 3 of In [2], in ping: `def ping(self, msg, sender):`)",
+        "(line 4 of In [2], in ping: `return 1`)",
     ),
     "a coroutine's result that is no message": (
         HANDLER + "async def ping(self, msg, sender):\n        return await self.sleep(0.1) or 1",
-        "(line 3 of In [2], in ping: `async def ping(self, msg, sender):`)",
+        "(line 4 of In [2], in ping: `return await self.sleep(0.1) or 1`)",
     ),
     "a timer without its argument": (
         "class Faulty(Node):\n    def start(self):\n        self.after(0.1, self.ring)\n"
