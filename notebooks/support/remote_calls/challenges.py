@@ -78,7 +78,7 @@ def has_finished(cluster: Cluster) -> bool:
     return cluster.nodes["ann"].cups == COFFEES and not _is_order_in_flight(cluster)
 
 
-def why_all_served(cluster: Cluster) -> Loss:
+def why_paid_once(cluster: Cluster) -> Loss:
     trace = cluster.trace
     orders = _arrived_orders(cluster)
     if len(orders) > len(set(orders)):
@@ -162,7 +162,7 @@ CHALLENGES = (
                 highlights=_highlight_last_charge,
                 turn=coffee_is_leaving,
                 is_lost=has_finished,
-                why_lost=why_all_served,
+                why_lost=why_paid_once,
             ),
             Goal(
                 "Make her pay twice on a line that never loses a message.",
@@ -173,7 +173,7 @@ CHALLENGES = (
                 forbids=("drop",),
                 turn=coffee_is_leaving,
                 is_lost=has_finished,
-                why_lost=why_all_served,
+                why_lost=why_paid_once,
             ),
         ),
         controls=("drop", "delay"),
