@@ -23,6 +23,7 @@ from labkit.authoring import (
     cite,
     cite_stall,
     describe_step,
+    describe_value,
 )
 from labkit.explore import Delays, Duplicates, MessageLoss, SystemModel
 from labkit.view.director import Focus
@@ -250,11 +251,15 @@ def _mixed_up_bill(past: Past, bill: Envelope) -> Violation | None:
     if bill.receiver not in DRINKS:
         return None  # The scenario reports the guest who gets no bill.
     guest = bill.receiver.title()
-    evidence = [cite(bill, f"the waiter sends {guest} the bill")]
+    evidence = [cite(bill, f"the waiter sends {guest} {describe_value(bill.message)}")]
 
     number = list(DRINKS).index(bill.receiver) + 1
     if bill["number"] != number:
-        evidence.append(past.cite("waiter", "guests", "the waiter last changes self.guests"))
+        evidence += [
+            cite(step, f"{describe_step(step)}, and `guests` is now {step.after['guests']}")
+            for step in past.steps("waiter")
+            if step.message and step.message.kind == "Buy"
+        ]
         return Violation(
             f"{guest} was guest {number}, but got the bill with the number {bill['number']}",
             ["waiter"],
