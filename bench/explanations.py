@@ -1,4 +1,4 @@
-"""How often a report lists a step in which the faulty code misbehaves, and how soon it is ready.
+"""How often a report has a row in which the faulty code misbehaves, and how soon it is ready.
 
 `bench.misbehaviour` defines what it is to misbehave. The bugs are mutants of the labs, and those in
 `bench/explained_bugs/`, which earlier reports explained badly. The mutants were drawn by a hash of
@@ -104,7 +104,9 @@ class Explained:
 
     @property
     def is_listed(self) -> bool:
-        return any(step.number in self.misbehaving for step in self.counterexample.steps)
+        """Whether a misbehaving step has a row. A dot without words tells the reader nothing."""
+        rows = [step for step in self.counterexample.steps if step.captions]
+        return any(step.number in self.misbehaving for step in rows)
 
     @property
     def is_among_the_last(self) -> bool:
@@ -217,7 +219,7 @@ def _conclusion(reports: list[Explained]) -> str:
     tolerable_count = sum(wait <= LONGEST_WAIT for wait in seconds)
     longer_count = sum(report.total > report.original_total for report in reports)
     return (
-        f"A misbehaving step is listed for {listed_count} of {len(reports)} bugs; it is among the "
+        f"A misbehaving step has a row for {listed_count} of {len(reports)} bugs; it is among the "
         f"last {LAST_STEPS} steps for {last_count}. A report takes {median(seconds):.1f} s "
         f"in the median, and at most {max(seconds):.1f} s; {usual_count} take at most "
         f"{USUAL_WAIT} s, and {tolerable_count} at most {LONGEST_WAIT} s. Shrinking made "
