@@ -28,7 +28,7 @@ from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
 from labkit.errors import BudgetExceeded
 from labkit.node import Node
-from labkit.tracing.wakeups import wakeup_text, waking_coroutine
+from labkit.tracing.wakeups import wakeup_text
 
 # One call of `advance` makes at most this many moves at one instant, and this many in all. Either
 # takes a few seconds, so that a message storm leaves the kernel usable.
@@ -59,7 +59,7 @@ class RerunMove(NamedTuple):
         time: The move's virtual time.
         events: The length of the trace after the move.
         woken: The node whose coroutine the move resumed, if any. That may leave no event.
-        wakeup: What that node did, as in "wakes up in replicate".
+        wakeup: What that node did, as in "wakes up in replicate()".
         intervention: What the learner did, or None if the run went on by itself.
         label: The intervention in a few words.
     """
@@ -138,7 +138,7 @@ class Rerun(ABC):
         """Implement `StepObserver`."""
         if kind == "wakeup":
             self._woken = process.id
-            self._wakeup = wakeup_text(waking_coroutine(process, process.event))
+            self._wakeup = wakeup_text(process, process.event)
             self.wakeup_count += 1
 
     def end_step(self, process: Process, error: BaseException | None) -> None:  # noqa: B027

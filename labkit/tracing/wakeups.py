@@ -12,6 +12,7 @@ from functools import partial
 from types import FrameType
 from typing import Any
 
+from labkit.engine.data.given_names import written_name
 from labkit.engine.runtime.futures import Waiter
 from labkit.engine.runtime.loop import Handle
 from labkit.engine.runtime.process import Process
@@ -21,21 +22,24 @@ from labkit.tracing.sources import origin_of
 _ASYNCIO_MODULES = ("asyncio.futures", "asyncio.tasks")
 
 
-def wakeup_text(coroutine: str) -> str:
-    """Return what a node does when a wait ends, as in "wakes up in replicate"."""
-    return f"{WAKES_UP} in {coroutine}" if coroutine else WAKES_UP
-
-
-def waking_coroutine(process: Process, event: Any) -> str:
-    """Return the name of the coroutine that an event is about to resume, or "" if it is unknown.
-
-    Args:
-        process: The node, which has not handled the event yet.
-        event: The end of a sleep, the timeout of a call, or a callback of asyncio.
-    """
+def wakeup_text(process: Process, event: Any) -> str:
+    """Return what a node is about to do when a wait ends, as in "wakes up in replicate()"."""
     task = _task_awaiting(_awaited_in(event))
-    if task is None:
-        return ""
+    if task is not None and isinstance(event, partial):
+        for frame in _frames(task):
+            if frame.f_code is Process.call.__code__:
+                request = written_name(frame.f_locals["message"])
+                return f"times out waiting for {frame.f_locals['to']} to answer {request}"
+    return resumption_text(_waking_coroutine(process, task) if task else "")
+
+
+def resumption_text(coroutine: str) -> str:
+    """Say that a node resumes a coroutine, whose name is empty if it is unknown."""
+    return f"{WAKES_UP} in {coroutine}()" if coroutine else WAKES_UP
+
+
+def _waking_coroutine(process: Process, task: asyncio.Task[Any]) -> str:
+    """Return the name of the coroutine that goes on when a task wakes up, or "" if unknown."""
     # A `wait_for` that times out first cancels the task that it waits for, which then resumes.
     for waking in (_asyncio_arguments(task).get("fut"), task):
         if isinstance(waking, asyncio.Task) and (name := _outermost_coroutine(waking)):

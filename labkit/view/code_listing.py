@@ -94,15 +94,17 @@ class _FunctionListing:
         self._function = function
         self._ran = {line.number for line in step.lines if line.source == index}
         self._visits: dict[int, list[Visit]] = {}  # by line
-        self._waiting_lines = set()
-        for invocation in step.invocations or ():
+        self._waits: dict[int, str] = {}  # by line
+        invocations = step.invocations or ()
+        awaited = {call.caller: f"in {call.name}()" for call in invocations if call.is_suspended}
+        for number, invocation in enumerate(invocations):
             # A lambda's values are not those of the statement that it is part of.
             if invocation.source != index or invocation.name == "<lambda>":
                 continue
             for visit in invocation.visits:
                 self._visits.setdefault(visit.line, []).append(visit)
             if invocation.is_suspended and invocation.visits:
-                self._waiting_lines.add(invocation.visits[-1].line)
+                self._waits[invocation.visits[-1].line] = f"waits {awaited.get(number, 'here')}"
 
     def lines(self, raising_line: Line | None) -> list[CodeLine]:
         lines = []
@@ -156,8 +158,8 @@ class _FunctionListing:
             words.insert(0, "true" if visit.outcome else "false")
         if words and any(other.values != visit.values for other in visits if other.values):
             words[0] = f"last time: {words[0]}"
-        if visit.line in self._waiting_lines:
-            words.append("waits here")
+        if visit.line in self._waits:
+            words.append(self._waits[visit.line])
         return " · ".join(words)
 
 

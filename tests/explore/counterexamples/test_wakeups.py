@@ -99,8 +99,6 @@ async def sets_a_callback(node):
     [
         (sleeps, "start"),
         (sleeps_with_asyncio, "start"),
-        (calls, "start"),
-        (gathers_calls, "start"),
         (waits_for_an_event, "start"),
         (waits_for_the_first_sleep, "start"),
         (waits_in_vain, "start"),
@@ -111,29 +109,35 @@ async def sets_a_callback(node):
     ],
 )
 def test_a_wakeup_names_its_coroutine_whether_it_is_traced_or_not(wait, coroutine, detail):
-    assert wakeups(wait, detail) == [f"wakes up in {coroutine}"]
+    assert wakeups(wait, detail) == [f"wakes up in {coroutine}()"]
+
+
+@pytest.mark.parametrize("detail", [Detail.LINES, Detail.OUTLINE])
+@pytest.mark.parametrize("wait", [calls, gathers_calls])
+def test_a_call_that_times_out_names_its_receiver_and_its_request(wait, detail):
+    assert wakeups(wait, detail) == ["times out waiting for n2 to answer Ping"]
 
 
 @pytest.mark.parametrize("detail", [Detail.LINES, Detail.OUTLINE])
 @pytest.mark.parametrize("wait", [gathers_sleeps, waits_for_all_sleeps])
 def test_a_coroutine_that_goes_on_waiting_is_not_named(wait, detail):
-    assert wakeups(wait, detail) == ["wakes up", "wakes up in start"]
+    assert wakeups(wait, detail) == ["wakes up", "wakes up in start()"]
 
 
 @pytest.mark.parametrize("detail", [Detail.LINES, Detail.OUTLINE])
 def test_a_timeout_names_the_task_that_it_cancels_and_not_one_that_waits_for_its_end(detail):
-    assert wakeups(gives_up_on_a_task, detail) == ["wakes up in tidies_up"] * 2
+    assert wakeups(gives_up_on_a_task, detail) == ["wakes up in tidies_up()"] * 2
 
 
 def test_only_tracing_shows_what_a_plain_callback_resumes():
     assert wakeups(sets_a_callback, Detail.OUTLINE) == ["wakes up"]
-    assert wakeups(sets_a_callback, Detail.LINES) == ["wakes up in start"]
+    assert wakeups(sets_a_callback, Detail.LINES) == ["wakes up in start()"]
 
 
 def test_the_evidence_names_the_coroutine():
     experiment = experiment_with(sleeps)
     found = counterexample_of(experiment, experiment.run(Plan(0)), model=None, shrinking=0)
-    assert f"step {found.steps[-1].number}  n1 wakes up in start" in found.text()
+    assert f"step {found.steps[-1].number}  n1 wakes up in start()" in found.text()
 
 
 def wakeups(wait, detail):

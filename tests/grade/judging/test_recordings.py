@@ -114,24 +114,24 @@ def wakeups_by_part(sandbox, statement):
 @pytest.mark.usefixtures("three_part_course")
 def test_every_failure_is_traced_except_one_whose_tracing_crashes(sandbox):
     wakeups = wakeups_by_part(sandbox, "if sys.gettrace() and msg.n == 1: os._exit(3)")
-    assert wakeups == {"1": "wakes up", "2": "wakes up in ask", "3": "wakes up in ask"}
+    assert wakeups == {"1": "wakes up", "2": "wakes up in ask()", "3": "wakes up in ask()"}
 
 
 @pytest.mark.usefixtures("three_part_course")
 def test_the_failures_that_were_traced_stay_so_when_the_budget_is_spent(sandbox):
     wakeups = wakeups_by_part(sandbox, "if sys.gettrace() and msg.n == 2: os.read(3, 1)")
-    assert wakeups == {"1": "wakes up in ask", "2": "wakes up", "3": "wakes up"}
+    assert wakeups == {"1": "wakes up in ask()", "2": "wakes up", "3": "wakes up"}
 
 
 @pytest.mark.usefixtures("three_part_course")
 def test_without_a_sandbox_every_failure_is_traced():
-    assert wakeups_by_part(NO_SANDBOX, "pass") == dict.fromkeys("123", "wakes up in ask")
+    assert wakeups_by_part(NO_SANDBOX, "pass") == dict.fromkeys("123", "wakes up in ask()")
 
 
 @pytest.mark.usefixtures("three_part_course")
 def test_without_a_sandbox_a_crash_leaves_only_the_failures_before_it_untraced():
     wakeups = wakeups_by_part(NO_SANDBOX, "if msg.n == 2: os._exit(3)")
-    assert wakeups == {"1": "wakes up", "3": "wakes up in ask"}
+    assert wakeups == {"1": "wakes up", "3": "wakes up in ask()"}
 
 
 @pytest.mark.usefixtures("sandbox")
