@@ -70,6 +70,23 @@ def test_each_cited_call_is_a_bar(kind, count):
     assert len(shapes_in(svg_of(failure(kind)), "width", "8")) == count
 
 
+@pytest.mark.parametrize("label", ["Undo", "Prepare", "Heartbeat"])
+def test_arrows_that_cross_keep_their_labels(label):
+    footage = failing(Register, write_and_read(), at_the_end()).view().footage()
+    steps = [
+        ListedStep(number=number, time=0.0, node=node, text="")
+        for number, node in enumerate(["n1", "n1", "n2", "n2"], start=1)
+    ]
+    arrows = (
+        Arrow(start=1, end=4, receiver="n2", label="Request"),
+        Arrow(start=2, end=3, receiver="n2", label=label),
+    )
+    diagram = Diagram(steps=tuple(steps), lanes=("n1", "n2", "n3"), arrows=arrows)
+    footage.data["debugger"] = footage.data["debugger"] | {"diagram": msgspec.to_builtins(diagram)}
+    words = words_in(ElementTree.fromstring(FailureFigure(footage).picture().svg))
+    assert {"Request", label} <= set(words.split())
+
+
 def test_a_partition_is_one_wall_between_its_sides():
     counterexample = failure("lasting state")
     lanes = counterexample.diagram.lanes
@@ -276,6 +293,19 @@ def test_a_line_is_marked_by_what_it_did(program, states):
     lines = listed_lines(failing(program, idle, size=1))
     for start, state in states.items():
         assert [lines[line] for line in lines if line.startswith(start)] == [state], lines
+
+
+def test_only_the_innermost_await_is_where_a_step_waits():
+    class Napper(Node):
+        async def start(self):
+            await self.nap()
+
+        async def nap(self):
+            await self.sleep(5.0)
+
+    recording = failing(Napper, idle, at_the_end()).recording
+    words = str(listing(recording.steps[0], recording.sources))
+    assert (words.count("waits in nap()"), words.count("waits here")) == (1, 1)
 
 
 def test_an_exception_in_given_code_is_not_blamed_on_the_learners_last_line():
