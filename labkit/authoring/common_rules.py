@@ -242,6 +242,8 @@ def cite_traffic(messages: Iterable[Envelope], *, by_size: bool = False) -> list
             example = group[-1]
             receivers = describe_receivers(Counter(message.receiver for message in group))
             share = f"the last of {cost:,} ({receivers})"
+            if any(message.sender != example.sender for message in group):
+                share = f"the last of {cost:,} from all senders together"
         text = f"{example.sender} sends {kind} to {example.receiver}, {share}"
         evidence.append(cite(example, text))
     return evidence

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
+from enum import Enum
 from typing import Any, NamedTuple
 
 from labkit.check.runs.steps import Call, Envelope, Step
+from labkit.engine.data.given_names import written_name
 from labkit.engine.data.values import plain
 from labkit.engine.data.violation import Amount, Evidence, Violation
 from labkit.engine.trace.descriptions import WAKES_UP, brief
@@ -76,6 +78,8 @@ def cite(
 
 def describe_value(value: Any) -> str:
     """Return a short text for a value or a message, such as "'leader'" or "Vote(term=2)"."""
+    if isinstance(value, Enum):
+        return f"{type(value).__name__}.{value.name}"
     quoted = repr(value) if isinstance(value, str) else value
     return brief(quoted, _MAX_QUOTED_CHARACTERS, message_limit=_MAX_MESSAGE_CHARACTERS)
 
@@ -96,10 +100,12 @@ def describe_call(call: Call) -> str:
     """Say how a client's call has ended, or else that it is pending, to go with `cite`."""
     request = describe_value(call.request)
     if call.reply is not None:
-        return f"{call.client} gets {describe_value(call.reply)} for its {request} to {call.node}"
+        if all(call.reply.get(name) == call.request[name] for name in call.request.keys() - {"$"}):
+            request = written_name(call.request)  # The reply repeats its fields.
+        return f"{call.client} gets {describe_value(call.reply)} from {call.node} for {request}"
     if call.ended is not None:
         seconds = call.ended - call.time
-        return f"{call.client} gives up on its {request} to {call.node} after {seconds:.3g} s"
+        return f"{call.client} gives up on {request} to {call.node} after {seconds:.3g} s"
     return f"{call.client} sends {request} to {call.node}, and is still waiting"
 
 

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from labkit.engine.trace.descriptions import with_short_decimals
 from labkit.tracing import RecordedStep
 
 # A step that reads a large collection depends on every step that added to it.
@@ -23,7 +24,8 @@ def step_document(step: RecordedStep, total: int) -> dict[str, Any]:
     messages = tuple(
         replace(sent, received=None) if (sent.received or 0) > total else sent for sent in step.sent
     )
-    shown_step = replace(step, time=round(step.time, 9), sent=messages, needs={})
+    text = with_short_decimals(step.text)
+    shown_step = replace(step, text=text, time=round(step.time, 9), sent=messages, needs={})
     document: dict[str, Any] = msgspec.json.decode(msgspec.json.encode(shown_step))
     del document["first_seq"], document["end_seq"]
     if step.needs:

@@ -9,6 +9,7 @@ from functools import partial
 import pytest
 
 from labkit import Cluster, LabkitError, Message, Node, on
+from labkit.authoring import cite_traffic
 from labkit.check import (
     Amount,
     Evidence,
@@ -132,11 +133,10 @@ def test_a_rule_that_cites_nothing_gets_its_step_and_the_values_that_it_read():
     trace = written(("n1", 1), ("n2", 2), ("n1", 3)).trace
     for violation in (rule(trace), agreement(trace)):
         assert texts(violation.evidence) == [
-            "n2 receives Write(value=2) from c1",
             "n2's value is 2",
             "n1's value is 1",
         ]
-        assert violation.evidence[2].seq == Past.of(trace).steps("n1")[1].seq
+        assert violation.evidence[1].seq == Past.of(trace).steps("n1")[1].seq
         assert all(fact.is_inferred for fact in violation.evidence)
 
 
@@ -258,17 +258,36 @@ def test_a_rule_that_compares_with_its_memory_cites_the_step_that_it_remembered(
         cluster.client(client).call("n1", Write(value))
     assert texts(rule(cluster.trace).evidence) == [
         "n1 receives Write(value=1) from c3",
-        "n1 receives Write(value=1) from c1, and the rule remembers this in `past.memory[1]`",
+        "n1 receives Write(value=1) from c1",
     ]
 
 
 def test_a_stall_is_followed_to_the_message_that_is_lost_or_ignored():
     assert stall(Read(), cut=("n1", "n2"))[-1] == "Read() from n1 to n2 is lost: the link is cut"
     assert stall(Read(), cut=("n2", "n1"))[-2:] == [
-        "n2 receives Read() from n1, and answers with Reply",
+        "n2 receives Read() from n1, and sends back Reply",
         "Reply(value=7) from n2 to n1 is lost: the link is cut",
     ]
     assert stall(Read())[-1] == "n1 receives Reply(value=7) from n2, with no visible effect"
+
+
+def test_only_a_reply_to_the_request_is_called_one():
+    past = Past.of(written(("n1", 1)).trace)
+    assert texts(cite_stall(past, past.calls[0]))[:2] == [
+        "c1 gets Reply(value=None) from n1",
+        "n1 receives Write(value=1) from c1, and replies with Reply",
+    ]
+
+
+def test_a_node_that_sends_nothing_is_cited_at_a_step_that_is_described():
+    facts = cite_stall(Past.of(written(("n2", 1)).trace), "n1")
+    assert texts(facts) == ["n1 boots. It never sends anything to another node"]
+
+
+def test_an_example_of_traffic_does_not_count_other_senders_as_its_own():
+    messages = Past.of(written(("n1", 1), ("n2", 2)).trace).sent()
+    (text,) = texts(cite_traffic(messages))
+    assert text == "n2 sends Reply to c1, the last of 2 from all senders together"
 
 
 def stall_with_loss(program, first: Message, second: Message, lossy_link, waiting) -> list[str]:
@@ -392,7 +411,7 @@ def test_a_fact_about_a_call_goes_with_the_event_that_it_describes():
     cluster = Cluster(Register, size=1)
     cluster.client("c1").call("n1", Write(1))
     (call,) = Past.of(cluster.trace).calls
-    assert describe_call(call) == "c1 gets Reply(value=None) for its Write(value=1) to n1"
+    assert describe_call(call) == "c1 gets Reply(value=None) from n1 for Write(value=1)"
     assert cluster.trace[cite(call, describe_call(call)).seq].kind == "ok"
     assert cluster.trace[cite(call, "c1 asks", at_request=True).seq].kind == "invoke"
 

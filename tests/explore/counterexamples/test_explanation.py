@@ -130,7 +130,7 @@ def test_a_cited_message_brings_its_arrival():
 @pytest.mark.usefixtures("slow")
 def test_a_step_that_wrongly_did_nothing_is_listed():
     (caption,) = captions(counterexample())["n2 receives Copy(key='tea') from n1"]
-    assert caption == "n2 receives Copy from n1, and sends nothing"
+    assert caption == "n2 receives Copy from n1, and changes nothing"
 
 
 @pytest.mark.usefixtures("slow")

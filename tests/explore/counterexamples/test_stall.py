@@ -128,6 +128,30 @@ def test_only_equal_steps_are_said_to_repeat(program, repeats):
     assert ("such steps" in stall(program).text()) == repeats
 
 
+class Tiring(Deaf):
+    """n1 tells n2 about every request, but answers only the first three."""
+
+    def start(self):
+        self._answers = 3
+
+    @on(Ask)
+    def ask(self, msg, sender):
+        self.send("n2", Fetch())
+        self._answers -= 1
+        return Done() if self._answers >= 0 else None
+
+
+@pytest.mark.usefixtures("slow")
+def test_equal_steps_before_the_stall_are_not_counted():
+    def ask_three_times(cluster):
+        for _ in range(3):
+            cluster.client("c1").call("n1", Ask())
+
+    found = stall(Tiring, ask_three_times)
+    assert "n2 receives Fetch() from n1" in found.text()
+    assert not any(step.repeats for step in found.steps)
+
+
 def diagram_of(cluster):
     """Return the diagram of a violation that concerns n1, at the end of a cluster's run."""
     rule = Rule("Never", "No run is right.")
@@ -207,7 +231,9 @@ def test_a_timetable_that_stands_for_a_partition_is_drawn_as_one():
     cluster = Cluster(Stubborn, size=3)
     cluster.follow(Timetable([("n3", "n1", "Beat", number, 0.01) for number in range(1, 6)], None))
     cluster.run(0.27)
-    assert fault_rows(cluster) == ["from here on, n1 is cut off from n2"]
+    (start,) = [step for step in diagram_of(cluster).steps if len(step.captions) == 2]
+    assert start.captions[0].startswith(f"{start.node} runs broadcast() on a timer")
+    assert start.captions[1] == "from here on, n1 is cut off from n2"
     assert [wall.sides for wall in diagram_of(cluster).walls] == [(("n1",), ("n2",))]
 
 
