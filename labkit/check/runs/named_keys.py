@@ -94,7 +94,9 @@ def _ranked_words(value: Any, places: list[Hashable] | None = None) -> Iterator[
     if items is None:
         yield from ((word, _DEPTH_OF_CONTENTS) for word in words_in(value))
         return
-    for at in items if places is None else filter(items.__contains__, places):
+    if places is not None:
+        items = {at: items[at] for at in places if at in items}
+    for at in items:
         if isinstance(value, Mapping):
             yield from ((word, 0) for word in words_in(at))
             inner_words = _ranked_words(items[at])

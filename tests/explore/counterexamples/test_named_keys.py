@@ -206,6 +206,19 @@ def test_a_fault_that_a_step_triggers_does_not_hide_what_the_step_does():
     assert step.captions == ("n1 receives Forward(order='x') from c1, and only sends Do",)
 
 
+def test_a_value_that_a_restart_has_set_is_shown_with_that_restart():
+    def scenario(s):
+        s.wait(0.1)
+        s.restart("n2")
+        s.wait(0.1)
+
+    rule = Rule("Busy", "n2 does something.")
+    rule.on_end(lambda past: None if past.state["n2"]["requests"] else Violation("n2 is idle"))
+    experiment = Experiment(Service, scenario, [rule], SystemModel(2), as_written=True)
+    found = counterexample_of(experiment, experiment.run(Plan(0)), model=None, shrinking=0)
+    assert "n2 restarts, and n2's requests is 0" in found.text()
+
+
 def test_the_heading_of_a_step_has_no_long_decimals():
     found = report([("n2", Hold("x")), ("n2", Do("x"))], forbids("x", "n2 has done x"))
     texts = [step["text"] for step in found.picture["debugger"]["steps"]]
