@@ -122,8 +122,12 @@ def _is_needed(path: str) -> bool:
     folder, _, name = path.rpartition("/")
     if folder == "pygments/lexers":
         return name in NEEDED_LEXERS
-    # The site already has the JupyterLab extensions, which are in `.data` and `labextension`.
-    return not any(part in path for part in ("/tests/", ".data/", "/labextension/"))
+    # Only an uninstaller reads RECORD, which would list the files that are left out here.
+    if name == "RECORD" or name.endswith(".pyi"):
+        return False
+    # The site already has the JupyterLab extensions, and it has no classic Notebook.
+    extension_folders = (".data/", "/labextension/", "/nbextension/")
+    return not any(part in path for part in ("/tests/", *extension_folders))
 
 
 def _pure_markupsafe() -> dict[str, bytes]:
