@@ -111,7 +111,7 @@ def test_check_takes_the_class_from_the_notebook():
     exec("result = check('raft-election', part='memory', seeds=2)", namespace)
     assert [part.name for part in namespace["result"].parts] == ["memory"]
     exec("result = check('raft-election', part='quiet', seed=7)", namespace)
-    assert namespace["result"].parts[0].message == "no violation in 1 run"
+    assert namespace["result"].parts[0].message.startswith("no violation in 1 run.")
     with pytest.raises(
         LabkitError, match="has no part 'memories'; its parts are votes, heartbeats"
     ):
