@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from labkit.check.runs.steps import Call, Envelope, Step
 from labkit.engine.data.given_names import written_name
-from labkit.engine.data.values import plain
+from labkit.engine.data.values import plain_or_class_name
 from labkit.engine.data.violation import Amount, Evidence, Violation
 from labkit.engine.trace.descriptions import WAKES_UP, brief
 from labkit.engine.trace.state import Event
@@ -71,8 +71,9 @@ def cite(
                 "value of an attribute, use past.cite(node, attribute, text)"
             )
     is_message = isinstance(subject, Envelope)
+    key = plain_or_class_name(key)
     return Evidence(
-        text=text, seq=seq, node=node, attribute=attribute, key=plain(key), is_message=is_message
+        text=text, seq=seq, node=node, attribute=attribute, key=key, is_message=is_message
     )
 
 
@@ -81,7 +82,10 @@ def describe_value(value: Any) -> str:
     if isinstance(value, Enum):
         return f"{type(value).__name__}.{value.name}"
     quoted = repr(value) if isinstance(value, str) else value
-    return brief(quoted, _MAX_QUOTED_CHARACTERS, message_limit=_MAX_MESSAGE_CHARACTERS)
+    try:
+        return brief(quoted, _MAX_QUOTED_CHARACTERS, message_limit=_MAX_MESSAGE_CHARACTERS)
+    except Exception:  # The value contains itself, or the program's `__repr__` has raised.
+        return f"<{type(value).__name__}>"
 
 
 def describe_step(step: Step) -> str:

@@ -1,204 +1,202 @@
-"""Follows the keys and nodes that a violation's sentence names, through what its rule has read.
+"""Follows the key that a violation's sentence names, such as "bob-2" in "bob-2 was aborted".
 
-In "bob-2 was aborted, but inventory has done it", the key is "bob-2". The evidence is that key's
-last change on each node, and the last messages that brought it to inventory. A step that should
-have changed a value, but did not, shows only by such a message.
+The evidence is the key's last change in each attribute that the rule has read, and the last other
+steps that received, sent or changed it. One of those may have wrongly ignored the key.
 """
 
 from __future__ import annotations
 
 import re
-from collections import defaultdict, deque
-from collections.abc import Hashable, Iterator, Mapping, Set
-from itertools import chain, zip_longest
-from typing import Any
+from collections import Counter, deque
+from collections.abc import Iterator
+from itertools import chain, islice
+from typing import Any, NamedTuple
 
 from labkit.check.runs.evidence import cite, describe_step, describe_value
 from labkit.check.runs.past import Past
 from labkit.check.runs.steps import Step
-from labkit.engine.data.values import in_order, likely_key, plain
+from labkit.engine.data.snapshots import is_same
+from labkit.engine.data.values import messages_in, plain_or_class_name
 from labkit.engine.data.violation import Evidence, Violation
 
 # A rule may read every node. Enough for two attributes on each of two nodes that conflict.
 _MAX_CITED_VALUES = 4
 # Enough for two requests that cross, and an answer.
-_MAX_CITED_MESSAGES = 3
+_MAX_CITED_STEPS = 3
+# The search looks back over this many steps, and as many changes. Most shrunk runs are shorter.
+_MAX_SEARCHED = 1_000
 # A longer value would be cut off in its row. The step's code shows it.
 MAX_VALUE_CHARACTERS = 48
-# The depth of a word that is no key of a dict. Deeper keys are usually the fields of a record.
-_DEPTH_OF_CONTENTS = 2
 
 Read = tuple[str, str]  # a node and one of its attributes
 
 
-def names(sentence: str, word: str) -> bool:
-    """Return whether a sentence has a whole word. "bob-20", "-2" and "2.5" do not have "2"."""
-    if not word or word not in sentence:
-        return False
-    return bool(re.search(rf"(?<![\w-])(?<!\w\.){re.escape(word)}(?![\w-]|\.\w)", sentence))
+class _Change(NamedTuple):
+    step: Step
+    read: Read
+    at: Any  # the key, index or element of the changed item, or None for a whole attribute
+    labels: list[list[Any]]  # what may name it: its key or entry, its inner keys, its words
 
 
-def words_in(value: Any) -> Iterator[str]:
-    """Yield the texts of a value's strings and integers, but not the names of its fields."""
-    data = plain(value)
-    if isinstance(data, dict):
-        if "$" not in data:
-            yield from data
-        data = [item for field, item in data.items() if field != "$"]
-    if isinstance(data, list):
-        yield from chain.from_iterable(map(words_in, data))
-    elif type(data) in (str, int):
-        yield str(data)
+def _words(value: Any) -> list[str]:
+    """Return the words of a value's strings and integers, but not the names of its fields."""
+    words = []
+    unread = [plain_or_class_name(value)]
+    while unread:
+        data = unread.pop()
+        if isinstance(data, dict) and "$" in data:
+            unread += [item for field, item in reversed(data.items()) if field != "$"]
+        elif isinstance(data, dict | list | tuple):
+            unread += reversed(data.items() if isinstance(data, dict) else data)
+        elif type(data) in (str, int):
+            words += re.findall(r"-?\w+(?:[-.]\w+)*", str(data))
+    return words
+
+
+def names(sentence: str, key: Any) -> bool:
+    """Return whether a sentence has each word of a key, or has them joined: "A3" for ("A", 3)."""
+    words = _words(key)
+    spellings = [words, ["".join(words)], ["-".join(words)]]
+    return bool(words) and any(map(set(_words(sentence)).issuperset, spellings))
+
+
+def contains(value: Any, key: Any) -> bool:
+    """Return whether a value has a key's words in a row. `Seat(row="A", number=3)` has ("A", 3)."""
+    return f" {' '.join(_words(key))} " in f" {' '.join(_words(value))} "
 
 
 def cite_named(past: Past, violation: Violation, reads: list[Read]) -> list[Evidence]:
-    """Cite the values that a rule has read, and then the messages that concern what it names."""
-    nodes = [id for id in past.nodes if id in violation.nodes or names(violation.message, id)]
-    values = {(node, name): dict(past.state[node])[name] for node, name in reads}
-    keys = _named_keys(past, violation.message, values)
+    """Cite the values that a rule has read, and then other steps that concern what it names."""
+    nodes = {id for id in past.nodes if id in violation.nodes or names(violation.message, id)}
+    steps = past.steps()[-_MAX_SEARCHED:][::-1]
+    key, changes, keyed = _follow_key(past, violation.message, steps if reads else [], reads)
+    # Whoever has changed the key last is concerned, too.
+    nodes.update([change.step.node for change in changes if change.read in reads][:1])
 
-    # A rule that loops over all nodes also reads the innocent ones.
-    named_reads = [read for read in reads if read[0] in nodes or _key_in(values[read], keys)]
-    named_attributes = {name for _, name in named_reads}
-    reads = [read for read in reads if read in named_reads or read[1] not in named_attributes]
-    facts = [
-        _cite_value(past, node, name, keys, [values[read] for read in reads if read[1] == name])
-        for node, name in reads
-    ]
-    if keys and facts:  # Whoever has changed the key last is concerned, too.
-        nodes.append(max(facts, key=lambda fact: fact.seq).node)
+    facts: list[Evidence] = []
+    for name in dict.fromkeys(name for _, name in reads):
+        owners = [node for node, attribute in reads if attribute == name]
+        # A rule that loops over all nodes also reads the innocent ones.
+        owners = [node for node in owners if node in nodes] or owners
+        facts += _cite_attribute(past, name, owners, key, changes)
     facts.sort(key=lambda fact: (fact.node not in nodes, -fact.seq, fact.key is None))
-    return [*facts[:_MAX_CITED_VALUES], *_cite_messages(past, nodes, keys, facts)]
+    facts = facts[:_MAX_CITED_VALUES]
+
+    cited_seqs = {past.seq, *(fact.seq for fact in facts)}
+    senders = {step: step.message.sender for step in steps if step.message}
+    places = nodes | {senders[step] for step in senders if step.seq in cited_seqs}
+    others = [step for step in keyed if step.node in places]
+    # If no message has the key, those between the nodes are the best clue.
+    if not any(step.message and contains(step.message.message, key) for step in keyed):
+        between = [step for step in senders if step.node in nodes - {senders[step]}]
+        others += [step for step in between if senders[step] in nodes]
+    others = [step for step in dict.fromkeys(others) if step.seq not in cited_seqs]
+    others.sort(key=lambda step: step.node not in nodes)
+    others = _varied(others)[:_MAX_CITED_STEPS]
+    return facts + [cite(step, describe_step(step), key=key) for step in others]
 
 
-def _items_of(value: Any) -> dict[Hashable, Any] | None:
-    """Return a collection's items by key, index or element, or None for another value."""
-    if isinstance(value, Set):
-        return {element: element for element in in_order(value)}
-    if isinstance(value, list | deque):
-        return dict(enumerate(value))
-    return dict(value) if isinstance(value, Mapping) and "$" not in value else None
+def _items_of(value: Any) -> dict[Any, Any]:
+    """Return a collection's items by key, index or element. Another value has none."""
+    if isinstance(value, set | frozenset):
+        return dict.fromkeys(value, True)
+    if isinstance(value, dict):
+        return {} if "$" in value else dict(value)
+    return dict(enumerate(value)) if isinstance(value, list | deque) else {}
 
 
-def _differing(first: Any, second: Any) -> list[Hashable]:
-    """Return the keys, indices or elements in which two collections differ."""
-    left = _items_of(first) or {}
-    right = _items_of(second) or {}
-    shared = left.keys() & right.keys()
-    return [at for at in left | right if at not in shared or plain(left[at]) != plain(right[at])]
+def _differences(new: Any, old: Any) -> Iterator[tuple[Any, list[Any], Any, Any]]:
+    """Yield each differing item's place, its key (in a list, both entries), and both values."""
+    left, right = _items_of(new), _items_of(old)
+    places = [at for at in left | right if not is_same(left.get(at, ...), right.get(at, ...))]
+    is_set = isinstance(new, set | frozenset) or isinstance(old, set | frozenset)
+    for at in sorted(places, key=_words) if is_set else places:
+        values = [left.get(at), right.get(at)]
+        yield at, values if isinstance(new, list | deque) else [at], values[0], values[1]
 
 
-def _ranked_words(value: Any, places: list[Hashable] | None = None) -> Iterator[tuple[str, int]]:
-    """Yield the words of a value or of some of its items, each with its depth in nested dicts."""
-    items = _items_of(value)
-    if items is None:
-        yield from ((word, _DEPTH_OF_CONTENTS) for word in words_in(value))
-        return
-    if places is not None:
-        items = {at: items[at] for at in places if at in items}
-    for at in items:
-        if isinstance(value, Mapping):
-            yield from ((word, 0) for word in words_in(at))
-            inner_words = _ranked_words(items[at])
-            yield from ((word, min(depth + 1, _DEPTH_OF_CONTENTS)) for word, depth in inner_words)
+def _changes_in(step: Step) -> Iterator[_Change]:
+    for name in step.changed:
+        values = dict.get(step.after, name), dict.get(step.before, name)
+        for at, keys, new, old in list(_differences(*values)) or [(None, [], *values)]:
+            inner_keys = [key for _, inner, _, _ in _differences(new, old) for key in inner]
+            words = [] if inner_keys else _words(new) or _words(old)
+            # A number in a value is usually a count or an amount.
+            texts = [word for word in words if not word.lstrip("-").isdigit()]
+            yield _Change(step, (step.node, name), at, [keys, inner_keys, texts])
+
+
+def _follow_key(
+    past: Past, sentence: str, steps: list[Step], reads: list[Read]
+) -> tuple[Any, list[_Change], list[Step]]:
+    """Return the key that a sentence names, its changes, and all steps with it, latest first."""
+    changes = list(islice(chain.from_iterable(map(_changes_in, steps)), _MAX_SEARCHED))
+    mail = {step: [each.message for each in [step.message, *step.sent] if each] for step in steps}
+    # "2 of item 5" names the 5 of `Take(amount=2, item=5)`, and not that of `Take(5, item=2)`.
+    fields = {step: _named_fields(sentence.lower(), mail[step]) for step in steps}
+    labelled = {word for values in fields.values() for word in _words(values)}
+    # A key goes before a value. Another number may be a count, unless the last step changed it.
+    ranked = []
+    for change in (change for change in changes if change.read in reads):
+        for depth, keys in enumerate(change.labels):
+            for key in keys:
+                text = " ".join(_words(key))
+                is_doubtful = text.lstrip("-").isdigit() and text not in labelled
+                is_key = text not in past.nodes and names(sentence, key)
+                if is_key and (change.step is steps[0] or not is_doubtful):
+                    ranked.append(((depth, is_doubtful), key, text))
+    if not ranked:
+        return None, [], []
+
+    _, key, text = min(ranked, key=lambda candidate: candidate[0])
+    changes = [change for change in changes if contains(change.labels, key)]
+    changers = {change.step for change in changes if change.step.before}  # not a first boot
+    mail = fields if text in labelled else mail
+    return key, changes, [step for step in steps if step in changers or contains(mail[step], key)]
+
+
+def _named_fields(sentence: str, messages: list[Any]) -> list[int]:
+    """Return the numbers that follow a word of their field's name in a sentence."""
+    fields = [item for data in messages_in(plain_or_class_name(messages)) for item in data.items()]
+    pairs = {(word, n) for name, n in fields if type(n) is int for word in name.split("_")}
+    return sorted(n for word, n in pairs if word in sentence and contains(sentence, [word, n]))
+
+
+def _cite_attribute(
+    past: Past, name: str, nodes: list[str], key: Any, changes: list[_Change]
+) -> Iterator[Evidence]:
+    """Cite on each node the item that has the key, or else the first in which the nodes differ."""
+    values = [dict.get(past.state[node], name) for node in nodes]
+    places = [change.at for change in changes if change.read[1] == name]
+    places += [at for value in values[1:] for at, *_ in _differences(values[0], value)]
+    at = places[0] if places else None
+    for node, value in zip(nodes, values, strict=True):
+        if change := next((change for change in changes if change.read == (node, name)), None):
+            text = _describe(node, name, dict.get(change.step.after, name), change.at)
+            yield cite(change.step, text, attribute=name, key=key)
+        elif isinstance(value, set | frozenset):
+            yield past.cite(node, name, _describe(node, name, value, at), element=at)
         else:
-            yield from ((word, _DEPTH_OF_CONTENTS) for word in words_in(items[at]))
+            yield past.cite(node, name, _describe(node, name, value, at), key=at)
 
 
-def _named_keys(past: Past, sentence: str, values: dict[Read, Any]) -> list[str]:
-    """Return the words of a sentence that identify items.
-
-    A sentence also names values, counts and nodes. So a dict's key goes before its contents, a text
-    before a number, and a node comes last. The best clue is what the last step has changed.
-    """
-    changed: list[tuple[str, int]] = []
-    others: list[tuple[str, int]] = []
-    for (node, name), value in values.items():
-        others += _ranked_words(value)
-        last_step = past.steps()[-1]
-        if node == last_step.node and name in last_step.changed:
-            old_value = dict(last_step.before).get(name)
-            places = _differing(value, old_value)
-            changed += chain(_ranked_words(value, places), _ranked_words(old_value, places))
-    # Elsewhere, a count or the article "a" may equal a key by chance.
-    others = [(word, depth) for word, depth in others if not re.fullmatch(r"-?\d+|a", word)]
-
-    def ranked(words: list[tuple[str, int]]) -> list[tuple[tuple[int, ...], str]]:
-        return [
-            ((word in past.nodes, depth, type(likely_key(word)) is int), word)
-            for word, depth in words
-            if names(sentence, word)
-        ]
-
-    best_rank, _ = min(ranked(changed) or ranked(others), default=(None, ""))
-    return list(dict.fromkeys(word for rank, word in ranked(changed + others) if rank == best_rank))
-
-
-def _key_in(value: Any, keys: list[str]) -> str:
-    """Return the first of some keys that a value has, or ""."""
-    words = set(words_in(value)) if keys else set()
-    return next((key for key in keys if key in words), "")
-
-
-def _cite_value(past: Past, node: str, name: str, keys: list[str], replicas: list[Any]) -> Evidence:
-    """Cite the item that has a key, or else the first in which the replicas differ."""
-    value = dict(past.state[node])[name]
-    items = _items_of(value)
-    places: list[Hashable] = []
-    old_value = dict(past.steps(node)[-1].before).get(name)  # It may just have lost the key.
-    if items is not None and (key := _key_in([*replicas, old_value], keys)):
-        is_dict = isinstance(value, Mapping)
-        places = [at for at in items if _key_in([at, items[at]] if is_dict else items[at], keys)]
-        if not places:
-            text = f"{node}'s {name} has no {likely_key(key)!r}"
-            if is_dict:
-                return past.cite(node, name, text, key=key)
-            return past.cite(node, name, text, element=likely_key(key))
-    elif items is not None:
-        places = [at for other in replicas[1:] for at in _differing(replicas[0], other)]
-    if items is None or not places:
-        return past.cite(node, name, _describe(node, name, value))
-
-    at = places[0]
-    if isinstance(value, Set):
-        verb = "has" if at in value else "has no"
-        return past.cite(node, name, f"{node}'s {name} {verb} {describe_value(at)}", element=at)
-    place = f"{name}[{describe_value(at)}]"
-    text = _describe(node, place, items[at]) if at in items else f"{node} has no {place}"
-    return past.cite(node, name, text, key=at)
-
-
-def _describe(node: str, place: str, value: Any) -> str:
+def _describe(node: str, name: str, value: Any, at: Any) -> str:
+    if at is not None:
+        items = _items_of(value)
+        if at not in items or isinstance(value, set | frozenset):
+            return f"{node}'s {name} {'has' if at in items else 'has no'} {describe_value(at)}"
+        name, value = f"{name}[{describe_value(at)}]", items[at]
     text = describe_value(value)
-    if len(text) > MAX_VALUE_CHARACTERS:
-        return f"{node} sets `{place}`"
-    return f"{node}'s {place} is {text}"
+    is_short = len(text) <= MAX_VALUE_CHARACTERS
+    return f"{node}'s {name} is {text}" if is_short else f"{node} sets `{name}`"
 
 
-def _cite_messages(
-    past: Past, nodes: list[str], keys: list[str], values: list[Evidence]
-) -> list[Evidence]:
-    """Cite the last arrivals of a key, and who sent it to the cited steps.
-
-    If no message has a key, cite the last arrivals between the nodes.
-    """
-    cited_seqs = {past.seq, *(fact.seq for fact in values[:_MAX_CITED_VALUES])}
-    messages = {step: step.message for step in reversed(past.steps()) if step.message}
-    keyed = {step: key for step in messages if (key := _key_in(messages[step].message, keys))}
-    between = [step for step in messages if messages[step].sender in set(nodes) - {step.node}]
-
-    # Heartbeats and retries must not crowd out the other classes of message.
-    by_class: dict[tuple[str, str], list[Step]] = defaultdict(list)
-    for step in keyed or between:
-        if step.node in nodes and step.seq not in cited_seqs:
-            by_class[step.node, messages[step].kind].append(step)
-    last_two = [steps[index : index + 1] for index in (0, 1) for steps in by_class.values()]
-    arrivals = [(step, keyed.get(step)) for step in chain(*last_two)]
-    origins = [(messages[step].step, keyed[step]) for step in keyed if step.seq in cited_seqs]
-    in_turn = filter(None, chain(*zip_longest(arrivals, origins)))
-    facts = [
-        cite(step, describe_step(step), key=key and likely_key(key))
-        for step, key in in_turn
-        if step is not None and step.seq not in cited_seqs
-    ]
-    return list(dict.fromkeys(facts))[:_MAX_CITED_MESSAGES]
+def _varied(steps: list[Step]) -> list[Step]:
+    """Put one step of each kind first, so that heartbeats and retries do not crowd out the rest."""
+    counts: Counter[tuple[str, str]] = Counter()
+    ranks = {}
+    for step in steps:
+        kind = (step.node, step.message.kind if step.message else step.timer)
+        counts[kind] += 1
+        ranks[step] = counts[kind]
+    return sorted(steps, key=ranks.__getitem__)

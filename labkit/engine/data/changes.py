@@ -23,7 +23,13 @@ from labkit.engine.data.snapshots import (
     is_same,
     layout_of,
 )
-from labkit.engine.data.values import ObjectState, is_shown, object_state, plain
+from labkit.engine.data.values import (
+    ObjectState,
+    is_shown,
+    object_state,
+    plain,
+    plain_or_class_name,
+)
 from labkit.errors import Unreadable
 from labkit.message import MAX_INT, MIN_INT
 
@@ -284,7 +290,7 @@ class Watcher:
                 if not is_same(values.get(name, _ABSENT), snapshot.value):
                     is_abbreviated = True
                     exact[name] = values[name] = snapshot.value
-                    data[name] = _plain_or_class_name(value)
+                    data[name] = plain_or_class_name(value)
 
         if not (data or exact):
             return None
@@ -314,7 +320,7 @@ class Watcher:
         if name in self._pictures:
             old_picture = self._pictures[name]
         elif name in self._values:
-            old_picture = {name: _plain_or_class_name(self._values[name])}
+            old_picture = {name: plain_or_class_name(self._values[name])}
         else:
             old_picture = {}
         is_left_out = value is _ABSENT or id(value) in self._hidden or name in self._inherited_names
@@ -339,16 +345,9 @@ def _picture(name: str, value: Any, was_shown: bool) -> dict[str, Any]:
         return {name: None} if was_shown else {}
     fields = object_state(value)
     if type(fields) is not ObjectState:
-        return {name: _plain_or_class_name(value)}
-    picture = {f"{name}.{field}": _plain_or_class_name(item) for field, item in fields.items()}
-    return {name: _plain_or_class_name(value)} | picture if was_shown else picture
-
-
-def _plain_or_class_name(value: Any) -> Any:
-    try:
-        return plain(value)
-    except Exception:  # The value contains itself, or one of the program's methods has raised.
-        return f"<{type(value).__name__}>"
+        return {name: plain_or_class_name(value)}
+    picture = {f"{name}.{field}": plain_or_class_name(item) for field, item in fields.items()}
+    return {name: plain_or_class_name(value)} | picture if was_shown else picture
 
 
 @functools.lru_cache(maxsize=256)

@@ -1,33 +1,50 @@
 """The rows of an invariant that cites nothing follow the keys and nodes that its sentence names."""
 
+import math
+from collections import deque
+from contextlib import suppress
+from functools import reduce
+
 import pytest
 
 from labkit import Fault, Message, Node, on
 from labkit.check import Rule, Violation
-from labkit.check.runs.named_keys import names, words_in
+from labkit.check.runs.named_keys import contains, names
+from labkit.errors import LabkitError
 from labkit.explore import Experiment, Plan, SystemModel, invariant
 from labkit.explore.counterexamples.counterexample import counterexample_of
 
+Order = str | int | tuple[str, int]
+
 
 class Do(Message):
-    order: str | int
+    order: Order
 
 
 class Undo(Message):
-    order: str | int
+    order: Order
 
 
 class Forward(Message):
-    order: str | int
+    order: Order
 
 
 class Save(Message):
-    order: str | int
+    order: Order
 
 
 class Hold(Message):
-    order: str | int
+    order: Order
     since: float = 0.1234567890123
+
+
+class Take(Message):
+    amount: int
+    order_id: int
+
+
+class Sync(Message):
+    orders: dict[str, str]
 
 
 class Service(Node):
@@ -66,8 +83,16 @@ class Service(Node):
     async def hold(self, msg, sender):
         await self.sleep(5.0)
 
+    @on(Take)
+    def take(self, msg, sender):
+        pass
 
-def report(requests, condition):
+    @on(Sync)
+    def sync(self, msg, sender):
+        self.orders.update(msg.orders)
+
+
+def report(requests, condition, program=Service):
     """Send each request to its node in turn, and return the counterexample of an invariant."""
 
     def scenario(s):
@@ -76,13 +101,14 @@ def report(requests, condition):
             s.wait(0.1)
 
     experiment = Experiment(
-        Service, scenario, [invariant(condition)], SystemModel(2), as_written=True
+        program, scenario, [invariant(condition)], SystemModel(2), as_written=True
     )
     return counterexample_of(experiment, experiment.run(Plan(0)), model=None, shrinking=0)
 
 
-def rows(requests, condition):
-    return [caption for step in report(requests, condition).steps for caption in step.captions]
+def rows(requests, condition, program=Service):
+    steps = report(requests, condition, program).steps
+    return [caption for step in steps for caption in step.captions]
 
 
 def forbids(order, sentence, attribute="orders"):
@@ -107,6 +133,12 @@ def forbids(order, sentence, attribute="orders"):
         ("n1 decides c1.2", "c1", False),
         ("it took 1.5 s", "5", False),
         ("n1 is late", "", False),
+        ("seat ('A', 3) is taken", ("A", 3), True),
+        ("seat 3 of row A is taken", ("A", 3), True),
+        ("seat A3 is taken", ("A", 3), True),
+        ("seat A-3 is taken", ("A", 3), True),
+        ("seat A30 is taken", ("A", 3), False),
+        ("seat B3 is taken 3 times", ("A", 3), False),
     ],
 )
 def test_a_sentence_names_only_whole_words(sentence, word, is_named):
@@ -114,10 +146,11 @@ def test_a_sentence_names_only_whole_words(sentence, word, is_named):
 
 
 def test_the_name_of_a_field_is_not_a_key():
-    assert list(words_in([Do("x"), {"y": (7, True)}])) == ["x", "y", "7"]
+    value = [Do("x"), {"y": (7, True)}]
+    assert [key for key in ("Do", "order", "x", "y", 7, 1) if contains(value, key)] == ["x", "y", 7]
 
 
-@pytest.mark.parametrize(("order", "other"), [("bob-2", "bob-20"), (7, 2)])
+@pytest.mark.parametrize(("order", "other"), [("bob-2", "bob-20"), (7, 2), (("A", 3), ("A", 4))])
 @pytest.mark.parametrize(
     ("attribute", "effect"),
     [
@@ -180,6 +213,138 @@ def test_a_count_in_the_sentence_is_not_taken_for_a_key():
     requests = [("n2", request) for request in (Undo(7), Do(2), Undo(2), Do(2), Do(7))]
     found = rows(requests, forbids(7, "n2 has done order 7, against 2 rules"))
     assert len(found) == 2 and all("order=7" in row for row in found)
+
+
+def test_an_amount_in_a_message_is_not_taken_for_the_key():
+    requests = [("n2", request) for request in (Take(2, order_id=7), Take(7, order_id=2), Do(7))]
+    found = rows(requests, forbids(7, "n2 has done 2 of order 7"))
+    assert found[:-1] == ["n2 receives Take(amount=2, order_id=7) from c1, and changes nothing"]
+
+
+@pytest.mark.parametrize(("sentence", "is_followed"), [("order 7", True), ("7 orders", False)])
+def test_a_number_that_changed_earlier_is_a_key_only_after_the_name_of_a_field(
+    sentence, is_followed
+):
+    def condition(moment):
+        return f"n2 has {sentence}" if len(moment.state["n2"]["orders"]) > 1 else None
+
+    found = rows([("n2", Undo(7)), ("n2", Do(7)), ("n2", Do("x"))], condition)
+    assert any("Undo(order=7)" in row for row in found) == is_followed
+
+
+def test_of_two_numbers_that_a_step_changes_the_one_after_the_name_of_a_field_is_the_key():
+    class Twice(Service):
+        @on(Do)
+        def do(self, msg, sender):
+            self.orders = {2: "done", msg.order: "done"}
+
+    requests = [("n2", request) for request in (Undo(7), Undo(2), Do(7))]
+    first, last = rows(requests, forbids(7, "n2 has 2 copies of order 7"), Twice)
+    assert "Undo(order=7)" in first and last.endswith("sets `orders[7]` to 'done'")
+
+
+@pytest.mark.parametrize("order", ["x", 7, ("A", 3)])
+def test_a_timer_that_changes_the_key_has_a_row_although_the_rule_reads_something_else(order):
+    class Forgetful(Service):
+        @on(Do)
+        def do(self, msg, sender):
+            if msg.order not in self.done:
+                self.done.add(msg.order)
+                self.log.append(msg.order)
+                self.after(0.05, self.forget, msg.order)
+
+        def forget(self, order):
+            self.done.remove(order)
+
+    def condition(moment):
+        return f"n2 has done {order} twice" if moment.state["n2"]["log"].count(order) > 1 else None
+
+    found = report([("n2", Do(order)), ("n2", Do("y")), ("n2", Do(order))], condition, Forgetful)
+    cited = [step.captions[0] for step in found.steps if step.role == "evidence"]
+    assert cited[1:] == [f"n2 runs forget() on a timer, and removes {order!r} from `done`"]
+
+
+def test_a_timer_that_drops_the_key_from_the_head_of_a_queue_has_a_row():
+    class Dropping(Service):
+        @on(Save)
+        def save(self, msg, sender):
+            self.after(0.01, self.drop)
+
+        def drop(self):
+            del self.log[0]
+
+    def condition(moment):
+        log = moment.state["n2"]["log"]
+        return "n2 has lost order 7" if 9 in log and 7 not in log else None
+
+    requests = [("n2", request) for request in (Do(7), Do(8), Save("x"), Do(9))]
+    steps = report(requests, condition, Dropping).steps
+    assert any("drop()" in step.captions[0] for step in steps if step.role == "evidence")
+
+
+def test_a_row_shows_the_named_item_of_many_and_no_part_of_a_long_dict():
+    orders = {f"order-{number}": "done" for number in range(30)}
+    assert rows([("n2", Sync(orders))], forbids("order-17", "n2 has done order-17")) == [
+        "n2 receives Sync(orders={…}) from c1, and n2's orders['order-17'] is 'done'"
+    ]
+
+
+class Hostile:
+    def __repr__(self):
+        raise RuntimeError
+
+    def __eq__(self, other):
+        raise RuntimeError
+
+    __hash__ = object.__hash__
+
+
+def containing_itself():
+    items = ["x"]
+    items.append(items)
+    return items
+
+
+def nested(depth):
+    return reduce(lambda inner, _: [inner], range(depth), ["x"])
+
+
+ODD_VALUES = {
+    "cycle": containing_itself,
+    "deep": lambda: nested(300),
+    "huge": lambda: 10**5000,
+    "huge key": lambda: {10**5000: 1},
+    "hostile": Hostile,
+    "hostile keys": lambda: {Hostile(): 1, Hostile(): 2},
+    "mixed set": lambda: {1, "x", None, (1, "x"), frozenset({2}), b"x", math.nan},
+    "mixed keys": lambda: {None: 1, "": 2, (): 3, math.nan: 4, True: 5, "²": 6},
+    "dollar": lambda: {"$": 1, 2: "x"},
+    "deque": lambda: deque([None, "x"]),
+    "function": lambda: len,
+}
+
+
+@pytest.mark.parametrize("sentence", ["n1 n2", "x ( [ \\ $ ² 1 2 None list int Hostile Opaque"])
+@pytest.mark.parametrize("wrap", [lambda odd: odd, lambda odd: [odd], lambda odd: {"x": odd}])
+@pytest.mark.parametrize("name", ODD_VALUES)
+def test_odd_values_and_sentences_still_give_a_report(name, wrap, sentence):
+    class Odd(Service):
+        @on(Do)
+        def do(self, msg, sender):
+            self.requests += 1
+            self.orders = wrap(ODD_VALUES[name]())
+
+    def condition(moment):
+        if not moment.state["n2"]["requests"]:
+            return None
+        for state in moment.state.values():
+            with suppress(LabkitError):
+                state.get("orders")
+        return sentence
+
+    found = report([("n1", Do("x")), ("n2", Do("x"))], condition, Odd)
+    assert found.violation.message == sentence
+    assert "n2 receives Do" in found.text()
 
 
 def test_a_key_that_is_deleted_is_followed():
