@@ -9,7 +9,6 @@ from __future__ import annotations
 import re
 from collections import Counter, deque
 from collections.abc import Iterator
-from itertools import chain, islice
 from typing import Any, NamedTuple
 
 from labkit.check.runs.evidence import cite, describe_step, describe_value
@@ -23,8 +22,8 @@ from labkit.engine.data.violation import Evidence, Violation
 _MAX_CITED_VALUES = 4
 # Enough for two requests that cross, and an answer.
 _MAX_CITED_STEPS = 3
-# The search looks back over this many steps, and as many changes. Most shrunk runs are shorter.
-_MAX_SEARCHED = 1_000
+# The search compares whole attributes in each of these last steps. Most shrunk runs are shorter.
+_MAX_SEARCHED_STEPS = 1_000
 # A longer value would be cut off in its row. The step's code shows it.
 MAX_VALUE_CHARACTERS = 48
 
@@ -56,19 +55,21 @@ def _words(value: Any) -> list[str]:
 def names(sentence: str, key: Any) -> bool:
     """Return whether a sentence has each word of a key, or has them joined: "A3" for ("A", 3)."""
     words = _words(key)
+    if not (words and words[0] in sentence):  # the common case, which must be fast
+        return False
     spellings = [words, ["".join(words)], ["-".join(words)]]
-    return bool(words) and any(map(set(_words(sentence)).issuperset, spellings))
+    return any(map(set(_words(sentence)).issuperset, spellings))
 
 
 def contains(value: Any, key: Any) -> bool:
     """Return whether a value has a key's words in a row. `Seat(row="A", number=3)` has ("A", 3)."""
-    return f" {' '.join(_words(key))} " in f" {' '.join(_words(value))} "
+    return key is not None and f" {' '.join(_words(key))} " in f" {' '.join(_words(value))} "
 
 
 def cite_named(past: Past, violation: Violation, reads: list[Read]) -> list[Evidence]:
     """Cite the values that a rule has read, and then other steps that concern what it names."""
     nodes = {id for id in past.nodes if id in violation.nodes or names(violation.message, id)}
-    steps = past.steps()[-_MAX_SEARCHED:][::-1]
+    steps = past.steps()[-_MAX_SEARCHED_STEPS:][::-1]
     key, changes, keyed = _follow_key(past, violation.message, steps if reads else [], reads)
     # Whoever has changed the key last is concerned, too.
     nodes.update([change.step.node for change in changes if change.read in reads][:1])
@@ -130,7 +131,7 @@ def _follow_key(
     past: Past, sentence: str, steps: list[Step], reads: list[Read]
 ) -> tuple[Any, list[_Change], list[Step]]:
     """Return the key that a sentence names, its changes, and all steps with it, latest first."""
-    changes = list(islice(chain.from_iterable(map(_changes_in, steps)), _MAX_SEARCHED))
+    changes = [change for step in steps for change in _changes_in(step)]
     mail = {step: [each.message for each in [step.message, *step.sent] if each] for step in steps}
     # "2 of item 5" names the 5 of `Take(amount=2, item=5)`, and not that of `Take(5, item=2)`.
     fields = {step: _named_fields(sentence.lower(), mail[step]) for step in steps}
@@ -168,6 +169,7 @@ def _cite_attribute(
     """Cite on each node the item that has the key, or else the first in which the nodes differ."""
     values = [dict.get(past.state[node], name) for node in nodes]
     places = [change.at for change in changes if change.read[1] == name]
+    places += [at for at, keys, *_ in _differences(values[0], None) if contains(keys, key)]
     places += [at for value in values[1:] for at, *_ in _differences(values[0], value)]
     at = places[0] if places else None
     for node, value in zip(nodes, values, strict=True):

@@ -282,6 +282,17 @@ def test_a_timer_that_drops_the_key_from_the_head_of_a_queue_has_a_row():
     assert any("drop()" in step.captions[0] for step in steps if step.role == "evidence")
 
 
+def test_a_change_of_the_key_before_the_searched_steps_is_still_cited(monkeypatch):
+    monkeypatch.setattr("labkit.check.runs.named_keys._MAX_SEARCHED_STEPS", 2)
+
+    def condition(moment):
+        is_done = "x" in moment.state["n1"]["done"] and "x" in moment.state["n2"]["orders"]
+        return "n1 and n2 have done x" if is_done else None
+
+    requests = [("n1", Do(order)) for order in "xyz"] + [("n2", Do("x"))]
+    assert rows(requests, condition)[0].endswith("and adds 'x' to `done`")
+
+
 def test_a_row_shows_the_named_item_of_many_and_no_part_of_a_long_dict():
     orders = {f"order-{number}": "done" for number in range(30)}
     assert rows([("n2", Sync(orders))], forbids("order-17", "n2 has done order-17")) == [
