@@ -89,11 +89,9 @@ def cite_named(past: Past, violation: Violation, reads: list[Read]) -> list[Evid
     others = [step for step in keyed if step.node in places]
     # If no message has the key, those between the nodes are the best clue.
     if not any(step.message and contains(step.message.message, key) for step in keyed):
-        between = [step for step in senders if step.node in nodes - {senders[step]}]
-        others += [step for step in between if senders[step] in nodes]
+        others += [step for step in senders if len({step.node, senders[step]} & nodes) == 2]
     others = [step for step in dict.fromkeys(others) if step.seq not in cited_seqs]
-    others.sort(key=lambda step: step.node not in nodes)
-    others = _varied(others)[:_MAX_CITED_STEPS]
+    others = _most_telling(others, nodes)[:_MAX_CITED_STEPS]
     return facts + [cite(step, describe_step(step), key=key) for step in others]
 
 
@@ -108,10 +106,12 @@ def _items_of(value: Any) -> dict[Any, Any]:
 
 def _differences(new: Any, old: Any) -> Iterator[tuple[Any, list[Any], Any, Any]]:
     """Yield each differing item's place, its key (in a list, both entries), and both values."""
-    left, right = _items_of(new), _items_of(old)
+    left = _items_of(new)
+    right = _items_of(old)
     places = [at for at in left | right if not is_same(left.get(at, ...), right.get(at, ...))]
-    is_set = isinstance(new, set | frozenset) or isinstance(old, set | frozenset)
-    for at in sorted(places, key=_words) if is_set else places:
+    if isinstance(new, set | frozenset) or isinstance(old, set | frozenset):
+        places.sort(key=_words)
+    for at in places:
         values = [left.get(at), right.get(at)]
         yield at, values if isinstance(new, list | deque) else [at], values[0], values[1]
 
@@ -187,18 +187,18 @@ def _describe(node: str, name: str, value: Any, at: Any) -> str:
         items = _items_of(value)
         if at not in items or isinstance(value, set | frozenset):
             return f"{node}'s {name} {'has' if at in items else 'has no'} {describe_value(at)}"
-        name, value = f"{name}[{describe_value(at)}]", items[at]
+        return _describe(node, f"{name}[{describe_value(at)}]", items[at], None)
     text = describe_value(value)
     is_short = len(text) <= MAX_VALUE_CHARACTERS
     return f"{node}'s {name} is {text}" if is_short else f"{node} sets `{name}`"
 
 
-def _varied(steps: list[Step]) -> list[Step]:
+def _most_telling(steps: list[Step], nodes: set[str]) -> list[Step]:
     """Put one step of each kind first, so that heartbeats and retries do not crowd out the rest."""
     counts: Counter[tuple[str, str]] = Counter()
     ranks = {}
     for step in steps:
         kind = (step.node, step.message.kind if step.message else step.timer)
         counts[kind] += 1
-        ranks[step] = counts[kind]
+        ranks[step] = (counts[kind], step.node not in nodes)
     return sorted(steps, key=ranks.__getitem__)
