@@ -130,6 +130,14 @@ def forged(field: tuple, value: Any) -> str:
     return json.dumps(document)
 
 
+@pytest.mark.parametrize("value", [MARKUP, 7])
+def test_the_wording_of_faults_is_never_taken_from_a_submission(value):
+    events = Counterexample.from_json(forged(("picture", "events", "text"), value)).picture[
+        "events"
+    ]
+    assert events["text"] == json.loads(stored(False))["picture"]["events"]["text"]
+
+
 def field_of(path: tuple) -> tuple:
     return tuple(key for key in path if isinstance(key, str))
 

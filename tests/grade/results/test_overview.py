@@ -13,6 +13,7 @@ import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 from playwright.sync_api import Page, expect
 
+from labkit import Cluster, Node
 from labkit.catalog import current_course, use_course
 from labkit.course.notebook.unit_work import TaskWork, UnitWork, Vote
 from labkit.engine.data.violation import Violation
@@ -113,6 +114,12 @@ def test_a_common_failure_plays_without_a_word_of_its_author(
 def censored(value: object, message: str, identities: tuple[str, ...] = ()) -> AnonymousRun:
     event = {"time": 0.0, "kind": "state", "node": "n1", "data": {"items": value}}
     picture = {"nodes": ["n1"], "events": {column: [cell] for column, cell in event.items()}}
+    return censored_picture(picture, message, identities)
+
+
+def censored_picture(
+    picture: dict[str, Any], message: str, identities: tuple[str, ...] = ()
+) -> AnonymousRun:
     presentation = Presentation(
         diagram=Diagram(steps=()), length=1, original_length=1, summary="", picture=picture
     )
@@ -139,6 +146,23 @@ def test_a_value_and_a_sentence_keep_only_what_the_course_says(
     run = censored(value, message, identities=("s12", "Clock, Ann"))
     assert run.document["events"]["data"] == [{"items": shown_value}]
     assert run.message == shown_message
+
+
+def test_the_wording_of_a_disk_fault_does_not_name_the_students_key() -> None:
+    class Writer(Node):
+        def start(self):
+            self.disk["zqkey"] = "zqvalue"
+            self.disk.sync()
+
+    cluster = Cluster(Writer, size=1)
+    cluster.disk("n1", lost=1.0)
+    cluster.run(0.1)
+    picture = cluster.trace.document()
+    assert "loses the write of 'zqkey'" in str(picture["events"]["text"])
+
+    document = censored_picture(picture, "wrong").document
+    assert "zq" not in json.dumps(document)
+    assert "loses the write of 'value" in str(document["events"]["text"])
 
 
 def unit_result(given: str | None, rare_vote: str | None = None) -> GradingResult:
