@@ -1,7 +1,8 @@
-"""The text and HTML representations of clusters, nodes, traces, events, states and faults."""
+"""The text and HTML representations of clusters, nodes, traces, events and states."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from functools import singledispatch
 from typing import Any
@@ -13,14 +14,12 @@ from labkit.cluster.membership import Nodes
 from labkit.display import STYLE, markup
 from labkit.engine.data.kinds import EventKind
 from labkit.engine.data.values import plain
-from labkit.engine.faults.faults import Fault, Faults
-from labkit.engine.trace.descriptions import brief, describe, id_list, partition_text, sides
+from labkit.engine.trace.descriptions import brief, describe, id_list, partition_text
 from labkit.engine.trace.state import ClusterState, Event
-from labkit.engine.trace.trace import COLUMNS, Trace
+from labkit.engine.trace.trace import COLUMNS, WIDTH, Trace
 from labkit.node import Node
 from labkit.view.replay import Replay
 from labkit.view.scene import Scene, SceneNode, moment
-from labkit.view.strips import strips, tally
 
 # A picture is computed from this many events, so that it is quick however long the run is.
 RECENT_EVENTS = 4_000
@@ -34,6 +33,18 @@ MAX_TABLE_ROWS = 60
 # A long table shows its first rows and folds the others away, unless they are only a few.
 UNFOLDED_ROWS = 10
 MIN_FOLDED_ROWS = 5
+
+# The singular and the plural for each kind of event that `_tally` counts.
+_NOUNS: dict[EventKind, tuple[str, str]] = {
+    "send": ("message", "messages"),
+    "drop": ("lost", "lost"),
+    "timer": ("timer", "timers"),
+    "crash": ("crash", "crashes"),
+    "error": ("error", "errors"),
+    "partition": ("partition", "partitions"),
+    "invoke": ("client request", "client requests"),
+    "note": ("note", "notes"),
+}
 
 _CARD = """
 <div class="labkit-still">
@@ -189,6 +200,20 @@ def _scene_of_nodes(nodes: Nodes) -> Scene:
     return _scene_of_states({id: _public_attributes(node) for id, node in nodes.items()})
 
 
+def _tally(trace: Trace) -> str:
+    """Count the events of each kind, as in "12 messages, 1 crash"."""
+    counts_by_kind: Counter[str] = Counter()
+    for _, values in trace.raw():
+        counts_by_kind.update(values[1::WIDTH])
+    if not counts_by_kind:
+        return "no events yet"
+    parts = []
+    for kind, (singular, plural) in _NOUNS.items():
+        if count := counts_by_kind[kind]:
+            parts.append(f"{count:,} {singular if count == 1 else plural}")
+    return ", ".join(parts) or "no messages"
+
+
 def _active_faults(state: ClusterState) -> list[str]:
     """Return a line for the partition and a line for the paused nodes, if there are any."""
     lines = []
@@ -229,7 +254,7 @@ def trace_text(trace: Trace, at: float | None = None) -> str:
     """Summarize a trace, with the state of every node at its end or at the virtual time `at`."""
     scene = moment(recent(trace, at))
     marks = [f"  marked at {mark['time']:.3f} s: {mark['label']}" for mark in trace.marks]
-    lines = [repr(trace), f"  {tally(trace)}", *marks, scene.sentence(), _text_table(scene)]
+    lines = [repr(trace), f"  {_tally(trace)}", *marks, scene.sentence(), _text_table(scene)]
     return "\n".join(lines)
 
 
@@ -309,13 +334,14 @@ def _node_html(node: Node) -> str:
 
 @html.register
 def _trace_html(trace: Trace) -> str:
-    scene = moment(recent(trace))
+    replay = Replay(recent(trace), at=float(trace.now))
+    scene = replay.moment
     size = f"{len(trace):,} events in {trace.now:g} s, {len(trace.nodes)} nodes, seed {trace.seed}"
     marks = [(f"{mark['time']:.3f} s", str(mark["label"])) for mark in trace.marks]
     return _card(
         f"{trace.title or 'Trace'}: {size}",
-        _note(tally(trace)),
-        strips(trace),
+        _note(_tally(trace)),
+        replay.first_frame().html(),
         _table(["marked", ""], marks),
         markup(_DETAILS, summary=f"At the end: {scene.sentence()}", content=_state_table(scene)),
     )
@@ -340,51 +366,6 @@ def _state_html(state: ClusterState) -> str:
     notes = [_note(line) for line in _active_faults(state)]
     scene = _scene_of_states(state.shown or state.state, state.paused)
     return _card(title, *notes, _state_table(scene))
-
-
-@html.register
-def _faults_html(faults: Faults) -> str:
-    if not faults:
-        return _card("No faults")
-    title = "1 fault" if len(faults) == 1 else f"{len(faults)} faults"
-    code = markup("<pre>{{ code }}</pre>", code=repr(faults))
-    return _card(title, _fault_table(faults), markup(_DETAILS, summary="As Python", content=code))
-
-
-@html.register
-def _fault_html(fault: Fault) -> str:
-    return _card(None, _fault_table([fault]), markup("<code>{{ code }}</code>", code=repr(fault)))
-
-
-def _fault_table(faults: list[Fault]) -> Markup:
-    """Return a table of faults, without the columns that are empty."""
-    rows = [
-        {
-            "when": _describe_trigger(fault),
-            "fault": fault.action,
-            "where": _describe_target(fault),
-            "how": ", ".join(f"{name}={value!r}" for name, value in fault.options.items()),
-        }
-        for fault in faults
-    ]
-    headings = [heading for heading in rows[0] if any(row[heading] for row in rows)]
-    return _table(headings, [[row[heading] for heading in headings] for row in rows])
-
-
-def _describe_trigger(fault: Fault) -> str:
-    if fault.when is None:
-        return f"{fault.time:.3f} s"
-    if isinstance(fault.when, tuple):
-        kind, node, count = fault.when
-        ordinal = "next" if count == 1 else f"{count}."
-        return f"from {fault.time:.3f} s, at the {ordinal} {kind} at {node or 'any node'}"
-    return f"at event {fault.when}"
-
-
-def _describe_target(fault: Fault) -> str:
-    if all(isinstance(arg, list | tuple) for arg in fault.args):
-        return sides(fault.args)
-    return " – ".join(str(arg or "any") for arg in fault.args)
 
 
 def _state_table(scene: Scene) -> Markup:

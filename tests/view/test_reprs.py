@@ -1,12 +1,11 @@
 """Values are displayed in a cell without a widget, as self-contained HTML and as text."""
 
-import base64
 import re
 from html.parser import HTMLParser
 
 import pytest
 
-from labkit import Cluster, Fault, Faults, Message, Node, Trace, on
+from labkit import Cluster, Message, Node, Trace, on
 from labkit.check import History, consistency, linearizable
 from labkit.engine.trace.state import ClusterState
 from labkit.view import reprs
@@ -65,9 +64,6 @@ def shown(cluster) -> dict:
         "an event": cluster.trace[20],
         "a moment": cluster.trace.at(1.0),
         "the moment before all": ClusterState(),
-        "faults": cluster.faults,
-        "no faults": Faults(),
-        "a fault": Fault(1.0, "crash", "n1", when=("deliver", "n2", 3)),
         "a history": history,
         "a verdict": linearizable(history, "kv"),
         "a table of verdicts": consistency(history, "kv"),
@@ -84,9 +80,6 @@ NAMES = [
     "an event",
     "a moment",
     "the moment before all",
-    "faults",
-    "no faults",
-    "a fault",
     "a history",
     "a verdict",
     "a table of verdicts",
@@ -119,6 +112,13 @@ def test_a_cluster_displays_its_leader_its_crashed_nodes_and_their_state(cluster
         "n3 crashed" in bundle["text/html"]
         and "the network cuts n1 and n2 off from n3, n4 and n5" in bundle["text/html"]
     )
+
+
+def test_a_trace_displays_its_counts_and_the_picture_of_its_cluster(cluster):
+    html = cluster.trace._repr_mimebundle_()["text/html"]
+    assert "1 crash, 1 partition" in html
+    (picture,) = re.findall(r"base64,([^\"]+)", html)
+    assert picture in cluster._repr_mimebundle_()["text/html"]
 
 
 def test_a_long_trace_is_summarised_by_its_end(monkeypatch, cluster):
@@ -197,9 +197,3 @@ def test_long_names_and_large_groups_are_abbreviated():
         "the network cuts a-server-in-frankfurt-am-main off from 20 other nodes"
         in cluster._repr_mimebundle_()["text/html"]
     )
-    assert (
-        "<td>a-server-in-frankfurt-am-main | 20 nodes</td>"
-        in cluster.faults._repr_mimebundle_()["text/html"]
-    )
-    (strip,) = re.findall(r"base64,([^\"]+)", cluster.trace._repr_mimebundle_()["text/html"])
-    assert "a-server-in-…" in base64.b64decode(strip).decode()
