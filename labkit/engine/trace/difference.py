@@ -8,15 +8,12 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
 
-from labkit.engine.data.kinds import EventKind
-from labkit.engine.data.shortening import shorten
 from labkit.engine.data.values import plain
-from labkit.engine.trace.descriptions import join_names
+from labkit.engine.trace.descriptions import describe, join_names
+from labkit.engine.trace.state import Event
 from labkit.engine.trace.trace import Trace
 
 Row = list[Any]  # an event as JSON data: time, kind, node, peer, id, due, data
-
-_MAX_VALUE_LENGTH = 160  # characters of one value in a description
 
 
 @dataclass(frozen=True)
@@ -47,8 +44,8 @@ class Difference:
         return [row for row in (self.first, self.second) if row is not None]
 
     def __str__(self) -> str:
-        first_text = describe(self.first)
-        second_text = describe(self.second)
+        first_text = _describe(self.first)
+        second_text = _describe(self.second)
         if first_text == second_text:  # Rounding or abbreviating has hidden the difference.
             first_text = json.dumps(self.first)
             second_text = json.dumps(self.second)
@@ -79,53 +76,14 @@ def first_difference(
     return None
 
 
-def describe(row: Row | None) -> str:
+def _describe(row: Row | None) -> str:
     """Describe an event in one line, with the exact times and ids in which runs may differ."""
     if row is None:
         return "the run is over"
-    kind: EventKind
-    time, kind, node, peer, id, due, data = row
-    if kind == "error":
-        text = f"{node} fails with {data['error']} ({data['where']})"
-    elif kind == "send" and due is None:  # Under a schedule, a message may have no arrival time.
-        text = f"{node} sends {abbreviate(data)} to {peer}"
-    elif kind in _TEMPLATES:
-        text = _TEMPLATES[kind].format(
-            node=node, peer=peer, id=id, due=due, data=data, value=abbreviate(data)
-        )
-    else:
-        details = [abbreviate(value) for value in (node, peer, data) if value is not None]
-        text = " ".join([kind, *details])
-    return f"{time:.6g} s: {text}"
-
-
-# The placeholders are the event's columns, and `value` is its data in abbreviated form.
-_TEMPLATES: dict[EventKind, str] = {
-    "send": "{node} sends {value} to {peer}, to arrive at {due:.6g} s",
-    "duplicate": "the network duplicates {value} from {node} to {peer}, to arrive at {due:.6g} s",
-    "deliver": "{node} receives message {id} from {peer}",
-    "drop": "message {id} from {peer} to {node} is lost ({data})",
-    "start": "{node} starts (boot {id})",
-    "set": "{node} sets timer {data} for {due:.6g} s",
-    "cancel": "{node} cancels timer {id}",
-    "timer": "{node}'s timer {data} fires",
-    "state": "{node}'s state becomes {value}",
-    "disk": "{node} writes {value} to its disk",
-    "note": "{node} notes {data!r}",
-    "crash": "{node} crashes ({data})",
-    "invoke": "{node} asks {peer} for {value}",
-    "ok": "{node} gets {value} from {peer}",
-}
-
-
-def abbreviate(data: Any) -> str:
-    """Return JSON data, such as a message, as a short text."""
-    if isinstance(data, dict) and "$" in data:
-        fields = [f"{name}={abbreviate(value)}" for name, value in data.items() if name != "$"]
-        text = f"{data['$']}({', '.join(fields)})"
-    elif isinstance(data, dict):
-        text = ", ".join(f"{name} = {value!r}" for name, value in data.items())
-    else:
-        text = data if isinstance(data, str) else repr(data)
-
-    return shorten(text, _MAX_VALUE_LENGTH)
+    event = Event(0, *row)
+    text = f"{event.time:.6g} s: {describe(event)}"
+    if event.id is not None:
+        text += f", id {event.id}"
+    if event.due is not None:
+        text += f", due at {event.due:.6g} s"
+    return text
