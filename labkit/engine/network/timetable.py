@@ -6,7 +6,6 @@ module.
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -54,7 +53,7 @@ class Delivery(NamedTuple):
 class Timetable:
     """An explicit schedule, which lists when messages arrive.
 
-    `print(timetable)` gives Python source, and `to_json` gives JSON.
+    `print(timetable)` gives Python source.
 
     Args:
         deliveries: `Delivery` objects, or tuples of their fields.
@@ -104,19 +103,6 @@ class Timetable:
 
     def __hash__(self) -> int:
         return hash((self.deliveries, self.rest))
-
-    def to_json(self) -> str:
-        """Return the timetable as JSON text."""
-        return json.dumps({"deliveries": self.deliveries, "rest": self.rest})
-
-
-def from_json(text: str) -> Timetable:
-    """Parse a schedule that `to_json` wrote. Raise LabkitError if the text is something else."""
-    try:
-        data = json.loads(text)
-        return Timetable(data["deliveries"], data["rest"])
-    except (ValueError, TypeError, KeyError) as error:
-        raise LabkitError(f"this is not a timetable in JSON: {error!r}") from error
 
 
 def _parse_delivery(entry: Any) -> Delivery:

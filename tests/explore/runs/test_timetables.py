@@ -3,7 +3,6 @@ from itertools import pairwise
 import pytest
 
 from labkit import Cluster, Fault, LabkitError
-from labkit.engine.network import timetable
 from labkit.engine.network.timetable import Timetable
 from tests.explore.samples import Door, Forgetful
 
@@ -54,11 +53,10 @@ def test_a_partition_overrides_a_timetable():
         Timetable(rest=None),
     ],
 )
-def test_a_schedule_round_trips_through_repr_and_json_to_the_same_run(schedule):
-    names = {"Timetable": Timetable}
-    again = [eval(repr(schedule), names), timetable.from_json(schedule.to_json())]
-    assert again == [schedule, schedule]
-    assert {run(other).digest() for other in [schedule, *again]} == {run(schedule).digest()}
+def test_a_schedule_round_trips_through_repr_to_the_same_run(schedule):
+    again = eval(repr(schedule), {"Timetable": Timetable})
+    assert again == schedule
+    assert run(again).digest() == run(schedule).digest()
 
 
 def test_priorities_keep_channels_in_order_and_deliver_one_message_a_step():
@@ -104,8 +102,6 @@ def test_an_invalid_timetable_is_refused():
         Timetable([("n1", "n2", "Vote", 0, 0.1)])
     with pytest.raises(LabkitError, match="is not a delivery"):
         Timetable([("n1", "n2")])
-    with pytest.raises(LabkitError, match="not a timetable in JSON"):
-        timetable.from_json("[]")
     with pytest.raises(LabkitError, match="delivery numbers"):
         Cluster(Door, 3).prioritize(["n1", "n2"], changes=[0])
     cluster = Cluster(Door, 3)
