@@ -9,9 +9,7 @@ import {
   gutterWidth,
   REPAINT_INTERVAL_MILLISECONDS,
   RIGHT_MARGIN,
-  TICK_SPACING,
-  ticks,
-  zoomButtons,
+  TimeWindow,
 } from "./axis.js";
 import { html, setAttribute, setChildren, setText, svg } from "../base/dom.js";
 import { clamp } from "../base/numbers.js";
@@ -26,18 +24,8 @@ const NAME_HEIGHT = 12;
 
 /** The content extends beyond the window's right edge by this fraction of the window. */
 const CONTENT_RESERVE_FRACTION = 0.4;
-const MIN_WINDOW_SECONDS = 0.002;
 /** The window may extend this fraction beyond either end of the run, so that no bar is cut off. */
 const RUN_MARGIN_FRACTION = 0.02;
-
-/* Positions of the cursor, as fractions of the window. During playback the window scrolls to keep
-   the cursor at `SCROLL_AT_FRACTION`. If the cursor leaves to the left, or jumps far to the right,
-   the window jumps too. */
-const SCROLL_AT_FRACTION = 0.9;
-const JUMP_LEFT_BELOW_FRACTION = 0.02;
-const FRACTION_AFTER_JUMP_LEFT = 0.3;
-const JUMP_RIGHT_ABOVE_FRACTION = 1.3;
-const FRACTION_AFTER_JUMP_RIGHT = 0.5;
 
 /**
  * The period that a view is asked to paint, and its coordinates.
@@ -70,13 +58,6 @@ export class Lanes {
   _rowHeight = 0;
   _layoutKey = "";
 
-  /* The visible window. */
-  _windowStart = 0;
-  _windowSeconds = 0;
-  /** Whether the window's length was set by zooming. */
-  _hasFixedLength = false;
-  _cursorTime = 0;
-
   /* What the content was painted from. */
   _contentStart = 0;
   _contentKey = "";
@@ -98,6 +79,7 @@ export class Lanes {
    */
   constructor(trace, options) {
     this._trace = trace;
+    this._window = new TimeWindow(trace);
     this._options = options;
     this._picture = svg(
       "svg",
@@ -109,11 +91,8 @@ export class Lanes {
       this._ticks,
       this._cursor,
     );
-    const zoomControls = html(
-      "div",
-      { class: "lk-zoom" },
-      zoomButtons((factor) => this._zoom(factor)),
-    );
+    const zoomButtons = this._window.zoomButtons(options.refresh);
+    const zoomControls = html("div", { class: "lk-zoom" }, zoomButtons);
     this.element = html("div", { class: "lk-lanes" }, this._picture, zoomControls);
     this._listenToPointer();
   }
@@ -127,9 +106,8 @@ export class Lanes {
   /** @param {Scene} scene */
   draw(scene) {
     if (!this._width) return;
-    this._cursorTime = scene.time;
     this._updateLayout();
-    this._updateWindow();
+    this._updateWindow(scene.time);
     this._updateContent();
     setAttribute(this._content, "transform", `translate(${this._x(this._contentStart)} 0)`);
     this._drawCursor();
@@ -137,12 +115,12 @@ export class Lanes {
   }
 
   get _pixelsPerSecond() {
-    return (this._width - this._gutter - RIGHT_MARGIN) / this._windowSeconds;
+    return (this._width - this._gutter - RIGHT_MARGIN) / this._window.seconds;
   }
 
   /** @param {number} time */
   _x(time) {
-    return this._gutter + (time - this._windowStart) * this._pixelsPerSecond;
+    return this._gutter + (time - this._window.start) * this._pixelsPerSecond;
   }
 
   /** @param {number} row */
@@ -151,39 +129,16 @@ export class Lanes {
   }
 
   /**
-   * Scale the window's length by a factor, keeping the cursor in its place.
-   * @param {number} factor
+   * Choose the window's length, and move the window so that it contains the cursor.
+   * @param {number} time
    */
-  _zoom(factor) {
-    const maxSeconds = Math.max(this._trace.now * 1.05, 0.1);
-    const seconds = clamp(this._windowSeconds * factor, MIN_WINDOW_SECONDS, maxSeconds);
-    const cursorFraction = (this._cursorTime - this._windowStart) / this._windowSeconds;
-    this._windowStart = Math.max(0, this._cursorTime - cursorFraction * seconds);
-    this._windowSeconds = seconds;
-    this._hasFixedLength = true;
-    this._options.refresh();
-  }
-
-  /** Choose the window's length, and move the window so that it contains the cursor. */
-  _updateWindow() {
-    const { now } = this._trace;
-    if (!this._hasFixedLength) {
+  _updateWindow(time) {
+    if (!this._window.isZoomed) {
       const idealSeconds = this._options.idealSeconds(this._width - this._gutter);
-      this._windowSeconds = Math.min(idealSeconds, Math.max(now * (1 + RUN_MARGIN_FRACTION), 0.05));
+      const runSeconds = Math.max(this._trace.now * (1 + RUN_MARGIN_FRACTION), 0.05);
+      this._window.seconds = Math.min(idealSeconds, runSeconds);
     }
-
-    const time = this._cursorTime;
-    const seconds = this._windowSeconds;
-    let start = this._windowStart;
-    if (time < start + seconds * JUMP_LEFT_BELOW_FRACTION) {
-      start = time - seconds * FRACTION_AFTER_JUMP_LEFT;
-    } else if (time > start + seconds * JUMP_RIGHT_ABOVE_FRACTION) {
-      start = time - seconds * FRACTION_AFTER_JUMP_RIGHT;
-    } else if (time > start + seconds * SCROLL_AT_FRACTION) {
-      start = time - seconds * SCROLL_AT_FRACTION;
-    }
-    const latestStart = now - seconds * SCROLL_AT_FRACTION;
-    this._windowStart = Math.max(-RUN_MARGIN_FRACTION * seconds, Math.min(start, latestStart));
+    this._window.follow(time, -RUN_MARGIN_FRACTION * this._window.seconds);
   }
 
   /** Size the picture and name its lanes, if the lanes or the width have changed. */
@@ -222,16 +177,16 @@ export class Lanes {
 
   /** Paint the content again if it has changed, or no longer covers the window. */
   _updateContent() {
-    const contentSeconds = this._windowSeconds * (1 + CONTENT_RESERVE_FRACTION);
-    const coversWindow = this._windowStart >= this._contentStart &&
-      this._windowStart + this._windowSeconds <= this._contentStart + contentSeconds;
-    const contentKey = `${this._windowSeconds} ${this._options.contentKey()}`;
+    const contentSeconds = this._window.seconds * (1 + CONTENT_RESERVE_FRACTION);
+    const coversWindow = this._window.start >= this._contentStart &&
+      this._window.end <= this._contentStart + contentSeconds;
+    const contentKey = `${this._window.seconds} ${this._options.contentKey()}`;
     const traceKey = `${this._trace.length} ${this._trace.now}`;
     const isThrottled = performance.now() - this._lastPaintTime < REPAINT_INTERVAL_MILLISECONDS;
     const needsNewEvents = traceKey !== this._traceKey && !isThrottled;
     if (contentKey === this._contentKey && coversWindow && !needsNewEvents) return;
 
-    const from = this._windowStart;
+    const from = this._window.start;
     this._contentStart = from;
     this._contentKey = contentKey;
     this._traceKey = traceKey;
@@ -254,7 +209,7 @@ export class Lanes {
   }
 
   _drawCursor() {
-    const x = Math.max(this._gutter, this._x(this._cursorTime));
+    const x = Math.max(this._gutter, this._x(this._window.cursor));
     this._cursor.style.display = x > this._width ? "none" : "";
     setAttribute(this._cursor, "x1", x);
     setAttribute(this._cursor, "x2", x);
@@ -264,11 +219,9 @@ export class Lanes {
 
   /** Label the time axis. This runs in every frame, so it reuses the elements. */
   _drawTicks() {
-    const windowEnd = this._windowStart + this._windowSeconds;
-    const maxTicks = (this._width - this._gutter) / TICK_SPACING;
     const labels = this._ticks.children;
     let labelCount = 0;
-    for (const { time, text } of ticks(this._windowStart, windowEnd, maxTicks)) {
+    for (const { time, text } of this._window.ticks(this._width - this._gutter)) {
       const x = this._x(time);
       const fits = x >= this._gutter - 8 && x <= this._width - 26;
       if (!fits) continue;
@@ -306,6 +259,6 @@ export class Lanes {
   _seekToPointer(event) {
     const pointerX = pointerWithin(this._picture, event).x;
     const x = clamp(pointerX, this._gutter, this._width - RIGHT_MARGIN);
-    this._options.seek(this._windowStart + (x - this._gutter) / this._pixelsPerSecond);
+    this._options.seek(this._window.start + (x - this._gutter) / this._pixelsPerSecond);
   }
 }

@@ -10,9 +10,7 @@ import {
   gutterWidth,
   REPAINT_INTERVAL_MILLISECONDS,
   RIGHT_MARGIN,
-  TICK_SPACING,
-  ticks,
-  zoomButtons,
+  TimeWindow,
 } from "./axis.js";
 import { isNodeEvent, lightConeOf } from "../data/causality.js";
 import { html, setAttribute, setChildren, setText } from "../base/dom.js";
@@ -60,18 +58,8 @@ const MIN_RATE_SAMPLE_SIZE = 20;
 /** The window is at least as long as this many flights, so that arrows are steep enough. */
 const MIN_FLIGHTS_PER_WINDOW = 6;
 const MIN_AUTOMATIC_WINDOW_SECONDS = 0.25;
-const MIN_ZOOMED_WINDOW_SECONDS = 0.005;
 /** The window is resized only when its ideal length has changed by this factor, about 2. */
 const RESIZE_FACTOR = Math.exp(0.7);
-
-/* Positions of the cursor, as fractions of the window. During playback the window scrolls to keep
-   the cursor at `SCROLL_AT_FRACTION`. If the cursor leaves to the left, or jumps far to the right,
-   the window jumps too. */
-const SCROLL_AT_FRACTION = 0.86;
-const JUMP_LEFT_BELOW_FRACTION = 0.04;
-const FRACTION_AFTER_JUMP_LEFT = 0.35;
-const JUMP_RIGHT_ABOVE_FRACTION = 1.2;
-const FRACTION_AFTER_JUMP_RIGHT = 0.5;
 
 export class SpaceTime {
   /* The layout, in CSS pixels. */
@@ -85,12 +73,8 @@ export class SpaceTime {
   /** @type {string | null} In a large cluster, this decides which nodes have a row. */
   _selectedNode = null;
 
-  /* The visible window. */
-  _windowStart = 0;
-  _windowSeconds = 0;
+  /** The length that the window has unless it is zoomed, or the run is shorter. */
   _idealWindowSeconds = 0;
-  _isZoomed = false;
-  _cursorTime = 0;
 
   /* The layer, and what it was painted from. */
   _layer = document.createElement("canvas");
@@ -121,6 +105,7 @@ export class SpaceTime {
    */
   constructor(trace, handlers) {
     this._trace = trace;
+    this._window = new TimeWindow(trace);
     this._handlers = handlers;
     this._canvas = html("canvas", {
       role: "img",
@@ -140,7 +125,7 @@ export class SpaceTime {
       "aria-live": "polite",
       hidden: true,
     });
-    const zoomControls = zoomButtons((factor) => this._zoom(factor));
+    const zoomControls = this._window.zoomButtons(() => handlers.refresh());
     this.element = html(
       "div",
       { class: "lk-spacetime lk-panel" },
@@ -189,9 +174,8 @@ export class SpaceTime {
     const palette = this._handlers.palette();
 
     this._updateRows(selected?.type === "node" ? selected.id : null);
-    this._cursorTime = scene.time;
-    if (!this._isZoomed) this._chooseWindowLength();
-    this._followCursor();
+    if (!this._window.isZoomed) this._chooseWindowLength();
+    this._window.follow(scene.time);
     this._updateCauses(scene, selectedMessage, playing);
     this._updateLayer(scene, emphasis, selectedMessage, palette);
 
@@ -248,20 +232,6 @@ export class SpaceTime {
 
   /* --- The window and its coordinates --- */
 
-  /**
-   * Scale the window's length by a factor, keeping the cursor in its place.
-   * @param {number} factor
-   */
-  _zoom(factor) {
-    const maxSeconds = Math.max(this._trace.now * 1.05, 1);
-    const seconds = clamp(this._windowSeconds * factor, MIN_ZOOMED_WINDOW_SECONDS, maxSeconds);
-    const cursorFraction = (this._cursorTime - this._windowStart) / this._windowSeconds;
-    this._windowStart = Math.max(0, this._cursorTime - cursorFraction * seconds);
-    this._windowSeconds = seconds;
-    this._isZoomed = true;
-    this._handlers.refresh();
-  }
-
   /** Fit the window's length to the recent rate of messages, and to the length of the run. */
   _chooseWindowLength() {
     const { now, sends, time, longestFlight } = this._trace;
@@ -282,41 +252,21 @@ export class SpaceTime {
     ) {
       this._idealWindowSeconds = idealSeconds;
     }
-    this._windowSeconds = Math.min(this._idealWindowSeconds, Math.max(now, 1));
-  }
-
-  /** Move the window so that it contains the cursor. */
-  _followCursor() {
-    const time = this._cursorTime;
-    const seconds = this._windowSeconds;
-    let start = this._windowStart;
-    if (time < start + seconds * JUMP_LEFT_BELOW_FRACTION) {
-      start = time - seconds * FRACTION_AFTER_JUMP_LEFT;
-    } else if (time > start + seconds * JUMP_RIGHT_ABOVE_FRACTION) {
-      start = time - seconds * FRACTION_AFTER_JUMP_RIGHT;
-    } else if (time > start + seconds * SCROLL_AT_FRACTION) {
-      start = time - seconds * SCROLL_AT_FRACTION;
-    }
-    const latestStart = this._trace.now - seconds * SCROLL_AT_FRACTION;
-    this._windowStart = Math.max(0, Math.min(start, latestStart));
-  }
-
-  get _windowEnd() {
-    return this._windowStart + this._windowSeconds;
+    this._window.seconds = Math.min(this._idealWindowSeconds, Math.max(now, 1));
   }
 
   /** The time at the layer's right edge. */
   get _layerEnd() {
-    return this._layerStart + this._windowSeconds * (1 + LAYER_RESERVE_FRACTION);
+    return this._layerStart + this._window.seconds * (1 + LAYER_RESERVE_FRACTION);
   }
 
   get _pixelsPerSecond() {
-    return (this._width - this._gutter - RIGHT_MARGIN) / this._windowSeconds;
+    return (this._width - this._gutter - RIGHT_MARGIN) / this._window.seconds;
   }
 
   /** How far the window has moved over the layer. It moves by device pixels, to stay sharp. */
   get _scrollOffset() {
-    const offset = (this._windowStart - this._layerStart) * this._pixelsPerSecond;
+    const offset = (this._window.start - this._layerStart) * this._pixelsPerSecond;
     return Math.round(offset * this._pixelRatio) / this._pixelRatio;
   }
 
@@ -332,7 +282,7 @@ export class SpaceTime {
 
   /** @param {number} screenX */
   _timeAt(screenX) {
-    return this._windowStart + (screenX - this._gutter) / this._pixelsPerSecond;
+    return this._window.start + (screenX - this._gutter) / this._pixelsPerSecond;
   }
 
   /** @returns {Geometry} The positions on the layer. */
@@ -392,7 +342,7 @@ export class SpaceTime {
     const trace = this._trace;
     const highlightedSends = [selectedMessage, this._hovered, ...marked.flights];
     const appearanceKey = [
-      this._windowSeconds,
+      this._window.seconds,
       this._width,
       this._height,
       this._pixelRatio,
@@ -404,8 +354,8 @@ export class SpaceTime {
       this._cone && trace.length,
     ].join();
     const isOutdated = appearanceKey !== this._appearanceKey ||
-      this._windowStart < this._layerStart;
-    const mustScroll = this._windowEnd > this._layerEnd;
+      this._window.start < this._layerStart;
+    const mustScroll = this._window.end > this._layerEnd;
     const hasGrown = trace.length !== this._paintedEvents || trace.now !== this._paintedUntil;
     const isThrottled = playing &&
       performance.now() - this._lastPaintTime < REPAINT_INTERVAL_MILLISECONDS;
@@ -415,7 +365,7 @@ export class SpaceTime {
     let from;
     if (isOutdated || !this._canExtendLayer(density)) {
       this._resetLayer(density);
-      from = this._layerStart - this._windowSeconds * SYMBOL_OVERHANG_FRACTION;
+      from = this._layerStart - this._window.seconds * SYMBOL_OVERHANG_FRACTION;
     } else {
       const validUntil = Math.min(this._paintedUntil, this._layerEnd);
       if (mustScroll) this._scrollLayer();
@@ -435,7 +385,7 @@ export class SpaceTime {
       left: this._gutter,
       bottom: this._height - AXIS_HEIGHT,
       pixelRatio: this._pixelRatio,
-      windowSeconds: this._windowSeconds,
+      windowSeconds: this._window.seconds,
       isDense: this._isDense,
       palette,
       glyphs,
@@ -449,8 +399,8 @@ export class SpaceTime {
   /** Decide how to thin out the messages in the window. */
   _messageDensity() {
     const { sends, time, nodes, longestFlight } = this._trace;
-    const firstIndex = upperBound(sends, this._windowStart - longestFlight, (seq) => time[seq]);
-    const endIndex = upperBound(sends, this._windowEnd, (seq) => time[seq]);
+    const firstIndex = upperBound(sends, this._window.start - longestFlight, (seq) => time[seq]);
+    const endIndex = upperBound(sends, this._window.end, (seq) => time[seq]);
     let messageCount = endIndex - firstIndex;
     if (nodes.length > MAX_NODE_ROWS) messageCount *= DRAWN_FRACTION_OF_LARGE_CLUSTER;
     return {
@@ -465,7 +415,7 @@ export class SpaceTime {
    * @param {{stride: number, isDense: boolean}} density
    */
   _canExtendLayer({ stride, isDense }) {
-    if (this._windowStart > this._layerEnd || isDense !== this._isDense) return false;
+    if (this._window.start > this._layerEnd || isDense !== this._isDense) return false;
     if (stride > this._stride || stride < this._stride / 2) return false;
     const newKinds = this._trace.kind.slice(this._paintedEvents);
     return !newKinds.some((kind) => RETROACTIVE_KINDS.has(kind));
@@ -478,7 +428,7 @@ export class SpaceTime {
   _resetLayer({ stride, isDense }) {
     // If it begins on a device pixel, a message looks the same however the layer was positioned.
     const devicePixelsPerSecond = this._pixelsPerSecond * this._pixelRatio;
-    const startPixel = Math.floor(this._windowStart * devicePixelsPerSecond);
+    const startPixel = Math.floor(this._window.start * devicePixelsPerSecond);
     this._layerStart = startPixel / devicePixelsPerSecond;
     this._stride = stride;
     this._isDense = isDense;
@@ -541,10 +491,9 @@ export class SpaceTime {
    */
   _drawTicks(ctx, palette) {
     const top = this._height - AXIS_HEIGHT;
-    const maxTicks = (this._width - this._gutter) / TICK_SPACING;
     ctx.fillStyle = palette.muted;
     ctx.textAlign = "center";
-    for (const { time, text } of ticks(this._windowStart, this._windowEnd, maxTicks)) {
+    for (const { time, text } of this._window.ticks(this._width - this._gutter)) {
       const x = this._screenX(time);
       const tick = { x1: x, y1: top, x2: x, y2: top + 4 };
       strokeLines(ctx, [tick], { colour: palette.line, width: 1 });
@@ -560,7 +509,7 @@ export class SpaceTime {
    * @param {Palette} palette
    */
   _drawCursor(ctx, palette) {
-    const x = this._screenX(this._cursorTime);
+    const x = this._screenX(this._window.cursor);
     const bottom = this._height - AXIS_HEIGHT;
     ctx.globalAlpha = 0.62;
     ctx.fillStyle = palette.panel;
@@ -578,7 +527,7 @@ export class SpaceTime {
     let isDragging = false;
     canvas.addEventListener("pointerdown", (event) => {
       if (event.button !== 0) return;
-      const point = this._pointOf(event);
+      const point = pointerWithin(canvas, event);
       const send = this._messageAt(point);
       if (send !== null) {
         this._handlers.select({ type: "message", id: send });
@@ -589,7 +538,7 @@ export class SpaceTime {
       this._handlers.seek(this._timeAt(point.x));
     });
     canvas.addEventListener("pointermove", (event) => {
-      const point = this._pointOf(event);
+      const point = pointerWithin(canvas, event);
       if (isDragging) {
         const x = clamp(point.x, this._gutter, this._width - RIGHT_MARGIN);
         this._handlers.seek(this._timeAt(x));
@@ -608,19 +557,11 @@ export class SpaceTime {
   }
 
   /**
-   * @param {PointerEvent} event
-   * @returns {Point}
-   */
-  _pointOf(event) {
-    return pointerWithin(this._canvas, event);
-  }
-
-  /**
    * Return the send of the message that is closest to a point, or null if none is close.
    * @param {Point} point On the visible canvas.
    */
   _messageAt({ x, y }) {
-    if (!this._windowSeconds) return null; // Nothing has been drawn yet.
+    if (!this._window.seconds) return null; // Nothing has been drawn yet.
     const time = this._timeAt(x);
     const tolerance = PICK_DISTANCE / this._pixelsPerSecond;
     const pointOnLayer = { x: x + this._scrollOffset, y };

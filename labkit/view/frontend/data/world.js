@@ -26,7 +26,6 @@ export function blankNode(id, member = true) {
     disk: {},
     note: null,
     error: null,
-    why: null,
     clock: null,
     paused: false,
     faulty: null,
@@ -245,7 +244,6 @@ function nodeChanges(node, trace, seq) {
       return {
         up: false,
         paused: false,
-        why: data,
         state: {},
         changedAt: {},
         timers: {},
