@@ -7,11 +7,10 @@ attributes. Where one is missing, the wakeup has no name.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
 from functools import partial
-from types import FrameType
 from typing import Any
 
+from labkit.engine.data.freezing import frames
 from labkit.engine.data.given_names import written_name
 from labkit.engine.runtime.futures import Waiter
 from labkit.engine.runtime.loop import Handle
@@ -26,7 +25,7 @@ def wakeup_text(process: Process, event: Any) -> str:
     """Return what a node is about to do when a wait ends, as in "wakes up in replicate()"."""
     task = _task_awaiting(_awaited_in(event))
     if task is not None and isinstance(event, partial):
-        for frame in _frames(task):
+        for frame, _ in frames(task.get_coro()):
             if frame.f_code is Process.call.__code__:
                 request = written_name(frame.f_locals["message"])
                 return f"times out waiting for {frame.f_locals['to']} to answer {request}"
@@ -64,7 +63,7 @@ def _resumes_after(parent: asyncio.Task[Any], task: asyncio.Task[Any]) -> bool:
 def _asyncio_arguments(task: asyncio.Task[Any]) -> dict[str, Any]:
     """Return the arguments of the calls of `wait` and `wait_for` in which a task is suspended."""
     arguments: dict[str, Any] = {}
-    for frame in _frames(task):
+    for frame, _ in frames(task.get_coro()):
         if frame.f_globals.get("__name__") == "asyncio.tasks":
             arguments.update(frame.f_locals)
     return arguments
@@ -96,13 +95,5 @@ def _task_awaiting(awaited: Any) -> asyncio.Task[Any] | None:
 
 def _outermost_coroutine(task: asyncio.Task[Any]) -> str:
     """Return the name of the first coroutine in a task's chain of awaits whose code is shown."""
-    shown = (frame for frame in _frames(task) if origin_of(frame) in ("own", "given"))
+    shown = (frame for frame, _ in frames(task.get_coro()) if origin_of(frame) in ("own", "given"))
     return next((frame.f_code.co_name for frame in shown), "")
-
-
-def _frames(task: asyncio.Task[Any]) -> Iterator[FrameType]:
-    """Yield the frames in a task's chain of awaits, from the outermost."""
-    coroutine: Any = task.get_coro()
-    while frame := getattr(coroutine, "cr_frame", None):
-        yield frame
-        coroutine = coroutine.cr_await

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from labkit.display import Displayable, bundle
@@ -151,15 +151,11 @@ class ClusterState(Displayable):
 
     def copy(self) -> ClusterState:
         """Return a copy that can be updated independently."""
-        return ClusterState(
-            event=self.event,
+        return replace(
+            self,
             state=dict(self.state),
             sides=[list(side) for side in self.sides],
-            is_one_way=self.is_one_way,
-            paused=self.paused,
             crashed=dict(self.crashed),
             cuts=dict(self.cuts),
-            added=self.added,
-            removed=self.removed,
             shown=dict(self.shown),
         )

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from labkit.cluster import Cluster
-from labkit.cluster.forking import Input, repeat_input, run_with_inputs
+from labkit.cluster.forking import repeat_input, run_with_inputs
 from labkit.grade.confined import wire
 from labkit.grade.confined.program import compiled, load
 from labkit.tracing import Recorder, Recording, leading_up_to
@@ -34,7 +34,7 @@ def trace_run(rerun: wire.Rerun, program: wire.Program, unpack: Callable[[Any], 
     """Load the program, and repeat a run. `unpack` gives the requests the program's own classes."""
     classes = load(program, list(rerun.nodes.values()), compiled(program))
     options, inputs = pickle.loads(rerun.setup)  # The referee wrote this.
-    inputs = [_with_own_request(entry, unpack) for entry in inputs]
+    inputs = [entry.with_request(unpack) for entry in inputs]
     cluster = Cluster(nodes=dict(zip(rerun.nodes, classes, strict=True)), **options)
 
     recorder = Recorder(leading_up_to(rerun.cited), keys=rerun.keys)
@@ -46,10 +46,3 @@ def trace_run(rerun: wire.Rerun, program: wire.Program, unpack: Callable[[Any], 
     recording = recorder.recording()
     recording.sources = [msgspec.structs.replace(source, lines=()) for source in recording.sources]
     return Traced(cluster.trace.digest(), recording)
-
-
-def _with_own_request(entry: Input, unpack: Callable[[Any], Any]) -> Input:
-    if entry.action != "invoke":
-        return entry
-    client, to, packed_request, timeout = entry.args
-    return entry._replace(args=(client, to, unpack(packed_request), timeout))

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 from labkit.authoring.labs import load
 from labkit.authoring.variants import read_variants
 from labkit.catalog import Course, CourseError, Lab, cells
+from labkit.course.program.definitions import is_docstring
 
 if TYPE_CHECKING:
     from numpy import float32
@@ -86,18 +87,10 @@ def _without_prose(source: str) -> str:
             for name in ("body", "orelse", "finalbody"):
                 block = getattr(node, name, None)
                 if isinstance(block, list) and block:
-                    code = [statement for statement in block if not _is_bare_string(statement)]
+                    code = [statement for statement in block if not is_docstring(statement)]
                     block[:] = code or [ast.Pass()]
         return ast.unparse(tree)
     return source
-
-
-def _is_bare_string(statement: ast.stmt) -> bool:
-    """Whether a statement is a docstring, or another string that serves as a comment."""
-    match statement:
-        case ast.Expr(value=ast.Constant(value=str())):
-            return True
-    return False
 
 
 def _fingerprints(tokenized_code: str) -> set[int]:
