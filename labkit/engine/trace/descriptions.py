@@ -192,7 +192,9 @@ def _link_ends(event: Event) -> str:
     others = "all others" if has_clients else "the other nodes"
     if event.data.get("one_way"):
         return f" from {event.node or others} to {event.peer or others}"
-    return f" between {event.node or event.peer} and {(event.node and event.peer) or others}"
+    if event.node and event.peer:
+        return f" between {event.node} and {event.peer}"
+    return f" between {event.node or event.peer} and {others}"
 
 
 def _duration_text(seconds: Any) -> str:
