@@ -35,15 +35,14 @@ VIEW_HEIGHTS = {
     "history": ViewHeight(base=120, per_client=40, maximum=600),
     "ring": ViewHeight(base=510),
     "spacetime": ViewHeight(base=60, per_node=25, per_client=25, maximum=260),
-    "table": ViewHeight(base=60, per_node=26, maximum=450),
+    "table": ViewHeight(base=86, per_node=26, maximum=476),
 }
 DEFAULT_VIEWS = ("cluster",)
 
 # Heights of the rest of the page, in pixels.
 GAP_HEIGHT = 8  # between two views
 CONTROLS_HEIGHT = 140  # the title, the timeline and the caption together
-LEGEND_HEIGHT = 26  # the legend of message symbols, which only these views use:
-VIEWS_WITH_LEGEND = frozenset({"spacetime", "table"})
+LEGEND_HEIGHT = 26  # the legend of message symbols, below the space-time diagram
 
 # The height of the whole page, in pixels, for each of the small layouts.
 COMPACT = {"compact": 400, "minimal": 400}
@@ -95,6 +94,6 @@ def height(views: list[str], document: dict[str, Any]) -> int:
     node_count = len(document["nodes"])
 
     heights = [VIEW_HEIGHTS[name].pixels(node_count, len(clients)) for name in views]
-    if VIEWS_WITH_LEGEND.intersection(views):
+    if "spacetime" in views:
         heights.append(LEGEND_HEIGHT)
     return CONTROLS_HEIGHT + sum(heights) + GAP_HEIGHT * (len(heights) - 1)

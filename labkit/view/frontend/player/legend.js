@@ -67,10 +67,6 @@ export class Legend {
       const arc = svg("path", { d: "M0 -7A7 7 0 1 1 -6.5 -2.5", class: "lk-arc", fill: "none" });
       entries.push(symbolEntry(arc, `timer: ${timers.join(", ")}`));
     }
-    if (this.trace.attributes.length) {
-      const swatch = html("i", { class: "lk-swatch" });
-      entries.push(html("span", { class: "lk-sign" }, swatch, "changed in this step"));
-    }
     if (scene.hidden) {
       const text = `${scene.hidden} more messages in flight are not drawn`;
       entries.push(html("span", { class: "lk-sign lk-muted" }, text));
