@@ -2,74 +2,44 @@
 import { repr } from "../base/words.js";
 
 /** @import { Value } from "../types.d.ts" */
+/**
+ * A word of a text, an item of a collection, or the whole of any other value. Equal items have the
+ * same `id`, and two versions of a dict's item have the same `key`.
+ * @typedef {{text: string, id: string, key: string}} Item
+ */
 
 /** A shorter collection is often one value, such as a ballot, and its marks cannot be too many. */
 const MIN_OWN_ITEMS = 3;
-
-/**
- * A word of a text, an item of a collection, or the whole of any other value.
- * @typedef {object} Item
- * @property {string} text
- * @property {string} key Unique within its value. It is the same for two versions of a dict's item.
- * @property {string} id It is the same for equal items.
- */
-
-/** @type {WeakMap<object, Item[]>} A column is compared again if any one of its values changes. */
+const KEY_ORDER = new Intl.Collator("en", { numeric: true });
+/** @type {WeakMap<object, Item[]>} All values are compared again if any one of them changes. */
 const itemsByCollection = new WeakMap();
 
 /**
  * Return the items of each value. One differs if another value lacks it, or has it in another place
  * among the items that all values share.
  * @param {Value[]} values
- * @returns {{text: string, differs: boolean}[][]}
  */
 export function compare(values) {
   const lists = values.map(itemsOf);
-  const holdersById = countHolders(lists, "id");
-  const holdersByKey = countHolders(lists, "key");
-  /** @param {Item} item */
-  const isShared = ({ id }) => holdersById.get(id) === lists.length;
-  const misplacedIds = findMisplaced(
-    lists.filter((_, i) => isSequence(values[i])).map((items) => items.filter(isShared)),
-  );
+  const itemsById = Map.groupBy(lists.flat(), ({ id }) => id);
+  const itemsByKey = Map.groupBy(lists.flat(), ({ key }) => key);
+  const isShared = (/** @type {Item} */ { id }) => itemsById.get(id).length === lists.length;
+  const shared = lists.map((items) => items.filter(isShared));
+  const misplaced = shared.flatMap((items) => items.filter(({ id }, i) => id !== shared[0][i].id));
+  const misplacedIds = new Set(misplaced.map(({ id }) => id));
 
   // In a hash table, nearly every item is missing somewhere. Only two versions of one are news.
   const filledCount = lists.filter((items) => items.length).length;
   const haveOwnItems = values.every((value) => typeof value === "object") &&
     lists.filter((items) => items.length >= MIN_OWN_ITEMS).length > 1 &&
-    ![...holdersByKey.values()].includes(filledCount);
+    [...itemsByKey.values()].every((items) => items.length < filledCount);
 
   /** @param {Item} item */
   const differs = (item) => {
-    if (haveOwnItems) return holdersById.get(item.id) < holdersByKey.get(item.key);
+    if (haveOwnItems) return itemsById.get(item.id).length < itemsByKey.get(item.key).length;
     return !isShared(item) || misplacedIds.has(item.id);
   };
   return lists.map((items) => items.map((item) => ({ text: item.text, differs: differs(item) })));
-}
-
-/** @param {Value} value */
-function isSequence(value) {
-  return Array.isArray(value) || typeof value === "string";
-}
-
-/**
- * @param {Item[][]} lists
- * @param {"id" | "key"} field
- */
-function countHolders(lists, field) {
-  /** @type {Map<string, number>} */
-  const counts = new Map();
-  for (const item of lists.flat()) counts.set(item[field], (counts.get(item[field]) ?? 0) + 1);
-  return counts;
-}
-
-/**
- * Return the ids of the items that do not have the same place in all lists.
- * @param {Item[][]} lists They have the same items.
- */
-function findMisplaced(lists) {
-  const misplaced = lists.flatMap((items) => items.filter(({ id }, i) => id !== lists[0][i].id));
-  return new Set(misplaced.map(({ id }) => id));
 }
 
 /**
@@ -78,9 +48,7 @@ function findMisplaced(lists) {
  */
 function itemsOf(value) {
   if (value && typeof value === "string") return sequenceItems(value.split(" "), String);
-  if (value === null || typeof value !== "object" || value.$) {
-    return [{ text: repr(value), key: "", id: identify(value) }];
-  }
+  if (value === null || typeof value !== "object" || value.$) return sequenceItems([value], repr);
   if (!itemsByCollection.has(value)) {
     const items = Array.isArray(value) ? sequenceItems(value, repr) : dictItems(value);
     itemsByCollection.set(value, items);
@@ -93,23 +61,21 @@ function itemsOf(value) {
  * @param {(value: Value) => string} format
  */
 function sequenceItems(values, format) {
-  /** @type {Map<string, number>} */
   const occurrences = new Map();
   return values.map((value) => {
     const content = identify(value);
     occurrences.set(content, (occurrences.get(content) ?? 0) + 1);
     const id = `${content} ${occurrences.get(content)}`;
-    return { text: format(value), key: id, id };
+    return { text: format(value), id, key: id };
   });
 }
 
-/** @param {Record<string, Value>} dict */
+/** @param {Record<string, Value>} dict Its keys are sorted, so that equal items line up. */
 function dictItems(dict) {
-  return Object.entries(dict).map(([key, value]) => ({
-    text: `${key}: ${repr(value)}`,
-    key,
-    id: identify([key, value]),
-  }));
+  const keys = Object.keys(dict).sort(KEY_ORDER.compare);
+  return keys.map((key) => {
+    return { text: `${key}: ${repr(dict[key])}`, id: identify([key, dict[key]]), key };
+  });
 }
 
 /**

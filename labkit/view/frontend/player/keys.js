@@ -184,10 +184,13 @@ export function handleKey(player, event) {
   event.stopPropagation();
 
   // Form controls keep the keys that they need.
-  const { tagName, classList } = /** @type {HTMLElement} */ (event.target);
+  const target = /** @type {HTMLElement} */ (event.target);
+  const { tagName, classList } = target;
   if ((tagName === "SELECT" || tagName === "INPUT") && event.key !== "Escape") return;
   if (tagName === "BUTTON" && event.key === " ") return;
   if (classList.contains("lk-scrolls") && /^Arrow(Up|Down)$/.test(event.key)) return;
+  const isWideTable = classList.contains("lk-table") && target.scrollWidth > target.clientWidth;
+  if (isWideTable && event.key.startsWith("Arrow")) return;
 
   const key = event.key.length === 1 ? event.key.toLowerCase() : event.key;
   const shortcut = shortcutsOf(player).find(({ keys }) => keys.includes(key));
