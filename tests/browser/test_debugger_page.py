@@ -248,6 +248,14 @@ def test_a_view_that_opens_below_the_picture_scrolls_into_sight(page: Page):
     expect(player.locator("[data-view=table]")).to_be_in_viewport(ratio=0.9)
 
 
+def test_the_table_leaves_the_picture_in_sight(page: Page):
+    player = open_report(page, debugged_run())
+    player.get_by_role("button", name="Picture").click()
+    player.get_by_role("button", name="Every variable").click()
+    for part in (".lk-table", ".lk-picture"):
+        expect(player.locator(part)).to_be_in_viewport(ratio=0.95)
+
+
 def test_a_programs_texts_are_never_markup(page: Page):
     document = debugged_run()
     document["debugger"]["steps"][-1] |= {"text": MARKUP, "error": MARKUP}

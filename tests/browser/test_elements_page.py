@@ -98,7 +98,7 @@ def test_a_tag_shows_its_pictogram_and_a_leader_without_one_a_crown(page: Page, 
         expect(page.locator(f"{owner} .lk-pictogram")).to_have_attribute("d", pictogram_path(name))
 
 
-def test_a_long_log_shows_its_end_and_the_inspector_lists_all_of_it(page: Page, tmp_path):
+def test_a_long_log_shows_its_end_and_its_count_opens_all_of_it(page: Page, tmp_path):
     document = long_log(20)
     page.goto(Replay(document, at=document["now"]).save(tmp_path / "log.html").as_uri())
     expect(page.locator(".lk-heads")).to_have_count(1)
@@ -109,7 +109,7 @@ def test_a_long_log_shows_its_end_and_the_inspector_lists_all_of_it(page: Page, 
     expect(card.locator(".lk-cells-note")).to_have_text(f"+{21 - entries.count()}")
     expect(card.locator(".lk-threshold")).to_have_text("commit index 21")
 
-    card.press("Enter")
-    listing = page.locator(".lk-items")
-    expect(listing).to_contain_text("2: Entry(term=1, command=Put(key='x', value=0,")
-    expect(listing).to_contain_text("21: Entry(")
+    card.locator(".lk-cells-note").click()
+    log = page.get_by_role("row", name="n2").get_by_role("cell").last
+    for value in (0, 19):
+        expect(log).to_contain_text(f"Entry(term=1, command=Put(key='x', value={value},")

@@ -14,7 +14,6 @@ from tests.harness.browser import drawn
 from tests.harness.challenge_page import mount
 from tests.harness.projector import Animation, Projector
 from tests.view.test_requests import Store, click, listed, view_of
-from tests.view.test_tables import booted, crowded
 
 CLICK_THREE_TIMES = "button => { button.click(); button.click(); button.click(); }"
 
@@ -67,37 +66,6 @@ def test_the_menus_of_two_nodes_cut_both_off_and_close(page: Page, cluster: Clus
         expect(menu).to_be_hidden()
     expect(page.locator(".lk-words")).to_contain_text("cuts n1 and n2 off from n3, n4 and n5")
     assert len(cluster.faults) == 2
-
-
-@pytest.mark.parametrize("key", [None, "Enter", "Space"])
-def test_the_count_of_omitted_attributes_opens_them(page: Page, monkeypatch, key):
-    cluster = crowded(size=5)
-    show(page, LiveView(cluster, Mock(time=lambda: 0.0), speed=None), monkeypatch)
-    count = page.get_by_role("button", name="show all attributes of n2")
-    if key:
-        page.locator("[data-node=n2]").press("Tab")
-        expect(count).to_be_focused()
-        page.keyboard.press(key)
-    else:
-        count.click()
-    expect(page.locator(".lk-inspector dt")).to_have_count(25)
-    expect(page.locator(".lk-inspector header + div dt").first).to_be_in_viewport()
-    expect(page.locator(".lk-inspector")).to_be_focused()
-
-
-@pytest.mark.parametrize("key", [None, "Enter"])
-def test_the_count_of_omitted_items_opens_them(page: Page, monkeypatch, key):
-    cluster = booted(jobs=list(range(40)))
-    show(page, LiveView(cluster, Mock(time=lambda: 0.0), speed=None), monkeypatch)
-    count = page.get_by_role("button", name="show all attributes of n1")
-    if key:
-        page.locator("[data-node=n1]").press("Tab")
-        expect(count).to_be_focused()
-        page.keyboard.press(key)
-    else:
-        count.click()
-    expect(page.locator(".lk-inspector header + div dt").first).to_have_text("jobs")
-    expect(page.locator(".lk-inspector")).to_be_focused()
 
 
 @pytest.mark.usefixtures("view")

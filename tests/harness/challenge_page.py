@@ -24,6 +24,8 @@ _MOUNT = """async ({script, values}) => {
   };
   const model = {
     get: (name) => values[name],
+    set: (name, value) => { values[name] = value; },
+    save_changes() {},
     on: (event, listener) => event === "msg:custom" && listeners.add(listener),
     off: (_, listener) => listeners.delete(listener),
     async send({ticket, ...request}) {

@@ -11,7 +11,7 @@ const PROBE_DISTANCE = 3;
 const MIN_COVERING_OPACITY = 0.3;
 
 /** These are for screen readers, the keyboard's focus, tooltips and closed menus. */
-const UNSEEN = ".lk-aloud, .lk-said, .lk-on-note, title, option";
+const UNSEEN = ".lk-aloud, .lk-said, title, option";
 /** An ellipsis in these means "there is more to choose", and not that a text was cut. */
 const CONTROLS = "button, select, .lk-legend, .lk-picture-legend, .lk-view-legend";
 /** The debugger abbreviates a program's values on purpose, since they can have any length. */
