@@ -41,10 +41,10 @@ def cluster() -> Cluster:
     return cluster
 
 
-def watch(page: Page, cluster: Cluster, monkeypatch, speed: float | None = None) -> None:
+def watch(page: Page, cluster: Cluster, monkeypatch) -> None:
     """Show a paused view, and stop the page's clock. `requests` lists the answered requests."""
     page.clock.install(time=0)
-    show(page, LiveView(cluster, Mock(time=lambda: 0.0), speed=speed), monkeypatch)
+    show(page, LiveView(cluster, Mock(time=lambda: 0.0), speed=None), monkeypatch)
     expect(page.locator(".lk-clock")).to_have_text(f"{cluster.now:.3f} s")
     page.clock.pause_at(3600)
     page.evaluate(RECORD_REQUESTS)
@@ -102,20 +102,18 @@ def test_playing_on_does_not_repeat_earlier_captions(page: Page, cluster: Cluste
     expect(page.locator(".lk-words")).not_to_contain_text("crashes")
 
 
-@pytest.mark.parametrize("speed", [None])
 def test_a_change_is_highlighted_for_a_moment_of_real_time(
-    page: Page, cluster: Cluster, monkeypatch, speed
+    page: Page, cluster: Cluster, monkeypatch
 ):
     cluster.run(5.0)
-    watch(page, cluster, monkeypatch, speed)
+    watch(page, cluster, monkeypatch)
     page.locator(".lk-heading-button").first.press("Enter")
     page.locator(".lk-play").press("Home")
-    play(page, 0)
-    highlighted = []
-    for _ in range(30):
-        page.clock.run_for(100)
-        highlighted.append((page.inner_text(".lk-clock"),page.locator(".lk-table .lk-changed").count()))
-    print(highlighted)
+    highlighted = page.locator(".lk-table .lk-changed")
+    play(page, milliseconds=400)  # Both nodes tick after about half of that.
+    expect(highlighted).to_have_count(2)
+    page.clock.run_for(600)
+    expect(highlighted).to_have_count(1)  # That of the latest step stays.
 
 
 def test_the_space_bar_does_what_the_main_button_says(page: Page, monkeypatch):
