@@ -46,7 +46,7 @@ def test_the_frame_grows_and_shrinks_with_the_views_and_keeps_the_theme(page: Pa
         player.locator(".lk-node").first.wait_for()
         page.frames[1].wait_for_function(fits)
         heights.append(frame.bounding_box()["height"])
-        player.get_by_role("button", name="Every variable").click()
+        player.get_by_role("button", name="Every variable", exact=True).click()
 
     closed, opened, closed_again = heights
     assert closed == closed_again < opened
