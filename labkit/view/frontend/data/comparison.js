@@ -1,0 +1,90 @@
+/* Splits the values that several nodes hold under one name into items, and finds what differs. */
+import { repr } from "../base/words.js";
+
+/** @import { Value } from "../types.d.ts" */
+/**
+ * A word of a text, an item of a collection, or the whole of any other value. Equal items have the
+ * same `id`, and two versions of a dict's item have the same `key`.
+ * @typedef {{text: string, id: string, key: string}} Item
+ */
+
+/** A shorter collection is often one value, such as a ballot, and its marks cannot be too many. */
+const MIN_OWN_ITEMS = 3;
+const KEY_ORDER = new Intl.Collator("en", { numeric: true });
+/** @type {WeakMap<object, Item[]>} All values are compared again if any one of them changes. */
+const itemsByCollection = new WeakMap();
+
+/**
+ * Return the items of each value. One differs if another value lacks it, or has it in another place
+ * among the items that all values share.
+ * @param {Value[]} values
+ */
+export function compare(values) {
+  const lists = values.map(itemsOf);
+  const itemsById = Map.groupBy(lists.flat(), ({ id }) => id);
+  const itemsByKey = Map.groupBy(lists.flat(), ({ key }) => key);
+  const isShared = (/** @type {Item} */ { id }) => itemsById.get(id).length === lists.length;
+  const shared = lists.map((items) => items.filter(isShared));
+  const misplaced = shared.flatMap((items) => items.filter(({ id }, i) => id !== shared[0][i].id));
+  const misplacedIds = new Set(misplaced.map(({ id }) => id));
+
+  // In a hash table, nearly every item is missing somewhere. Only two versions of one are news.
+  const filledCount = lists.filter((items) => items.length).length;
+  const haveOwnItems = values.every((value) => typeof value === "object") &&
+    lists.filter((items) => items.length >= MIN_OWN_ITEMS).length > 1 &&
+    [...itemsByKey.values()].every((items) => items.length < filledCount);
+
+  /** @param {Item} item */
+  const differs = (item) => {
+    if (haveOwnItems) return itemsById.get(item.id).length < itemsByKey.get(item.key).length;
+    return !isShared(item) || misplacedIds.has(item.id);
+  };
+  return lists.map((items) => items.map((item) => ({ text: item.text, differs: differs(item) })));
+}
+
+/**
+ * @param {Value} value
+ * @returns {Item[]}
+ */
+function itemsOf(value) {
+  if (value && typeof value === "string") return sequenceItems(value.split(" "), String);
+  if (value === null || typeof value !== "object" || value.$) return sequenceItems([value], repr);
+  if (!itemsByCollection.has(value)) {
+    const items = Array.isArray(value) ? sequenceItems(value, repr) : dictItems(value);
+    itemsByCollection.set(value, items);
+  }
+  return itemsByCollection.get(value);
+}
+
+/**
+ * @param {Value[]} values
+ * @param {(value: Value) => string} format
+ */
+function sequenceItems(values, format) {
+  const occurrences = new Map();
+  return values.map((value) => {
+    const content = identify(value);
+    occurrences.set(content, (occurrences.get(content) ?? 0) + 1);
+    const id = `${content} ${occurrences.get(content)}`;
+    return { text: format(value), id, key: id };
+  });
+}
+
+/** @param {Record<string, Value>} dict Its keys are sorted, so that equal items line up. */
+function dictItems(dict) {
+  const keys = Object.keys(dict).sort(KEY_ORDER.compare);
+  return keys.map((key) => {
+    return { text: `${key}: ${repr(dict[key])}`, id: identify([key, dict[key]]), key };
+  });
+}
+
+/**
+ * Return a text that is the same for equal values, in whatever order their dicts were filled.
+ * @param {Value} value
+ * @returns {string}
+ */
+function identify(value) {
+  if (value === null || typeof value !== "object") return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${value.map(identify)}]`;
+  return `{${Object.entries(value).map(identify).sort()}}`;
+}
