@@ -200,5 +200,7 @@ def _most_telling(steps: list[Step], nodes: set[str]) -> list[Step]:
     for step in steps:
         kind = (step.node, step.message.kind if step.message else step.timer)
         counts[kind] += 1
-        ranks[step] = (counts[kind], step.node not in nodes)
+        # A named node may have ignored a request. Elsewhere, as at a lock's server, changes matter.
+        is_request = step.node in nodes and step.message and not step.message.request
+        ranks[step] = (counts[kind], not is_request, not step.changed, step.node not in nodes)
     return sorted(steps, key=ranks.__getitem__)

@@ -189,6 +189,26 @@ def test_the_step_that_sent_the_key_has_a_row_although_its_node_is_not_named():
     assert [step.node for step in found.steps if step.role == "evidence"] == ["n1"]
 
 
+def test_a_change_at_a_server_that_is_not_named_goes_before_the_replies_to_named_nodes():
+    class Holder(Service):
+        @on(Forward)
+        async def forward(self, msg, sender):
+            await self.sleep(0.01)
+            await self.call("n1", Save(msg.order), timeout=None)
+            await self.call("n1", Hold(msg.order), timeout=None)
+            await self.call("n1", Do(msg.order), timeout=None)
+            self.orders[msg.order] = "held"
+
+        @on(Save, Hold, Do)
+        def grant(self, msg, sender):
+            if isinstance(msg, Save):
+                self.orders[msg.order] = "saved"
+            return msg
+
+    found = rows([("n2", Forward("x")), ("n1", Undo("y"))], forbids("x", "n2 holds x"), Holder)
+    assert any(row.startswith("n1 receives Save") for row in found)
+
+
 def test_a_key_does_not_displace_the_other_values_that_the_rule_read():
     def condition(moment):
         if moment.state["n1"]["requests"] and "x" in moment.state["n2"]["orders"]:
