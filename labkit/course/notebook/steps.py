@@ -333,6 +333,7 @@ def _verdict(
         return StepVerdict(problem, wrong=True)
 
     shared_state = SharedState(program.namespace)
+    binding_count = len(program.bindings)
     failures = notebook.setdefault(FAILURES_VARIABLE, {}).setdefault(check.name, [])
     # Nobody has played the challenges of a solved notebook.
     if check.repairs is not None and not sealed.solved():
@@ -340,9 +341,14 @@ def _verdict(
     else:
         verdict = _run_check(check, program, failures)
     own_code = [source for _, source in answer.sources]
-    if not verdict.passed and (mistake := find_mistake(own_code, verdict.message)):
+    if verdict.passed:
+        return verdict
+    if mistake := find_mistake(own_code, verdict.message):
         return StepVerdict(sentence(mistake), wrong=True, remarks=verdict.remarks)
-    if not verdict.passed and (names := name_variables(shared_state.look(), own_code)):
+    # A definition runs only when the check looks it up, and that is not the learner's change.
+    late_names = program.bindings[binding_count:]
+    changed = [variable for variable in shared_state.look() if variable[0] not in late_names]
+    if names := name_variables(changed, own_code):
         remark = Remark(
             f"Your code has changed state that all nodes and runs share: {names}. To give each "
             "node its own, create it in `start`, as an attribute of `self`."

@@ -20,6 +20,7 @@ class UnitProgram:
 
     Attributes:
         namespace: The program's globals.
+        bindings: The names that the statements have bound so far, in order.
     """
 
     def __init__(self, sources: Sources):
@@ -28,6 +29,7 @@ class UnitProgram:
         self.namespace = vars(self._module)
         self.namespace["display"] = lambda *_, **__: None
         self._definitions = Definitions([parse_cell(label, source) for label, source in sources])
+        self.bindings: list[str] = []
         self._names: list[str] = []
         self._values_bound_by: dict[Statement, dict[str, Any]] = {}
 
@@ -56,4 +58,5 @@ class UnitProgram:
         linecache.cache[cell.label] = (len(cell.source), None, lines, cell.label)
         exec(code, self.namespace)
         bound_names = statement.binds & self.namespace.keys()
+        self.bindings += bound_names
         self._values_bound_by[statement] = {name: self.namespace[name] for name in bound_names}

@@ -204,3 +204,18 @@ def test_every_unit_has_at_least_two_steps_and_all_names_are_unique():
     assert not [name for name, unit_steps in checks.items() if len(unit_steps) < 2]
     names = [step.name for unit_steps in checks.values() for step in unit_steps]
     assert sorted(names) == sorted(set(names))
+
+
+@pytest.mark.parametrize(
+    ("line", "is_shared"),
+    [
+        ("self.seen = {}", False),
+        ("self.known.add(1)", True),
+        ("global seen; seen = set()", True),
+    ],
+)
+def test_only_a_real_change_of_shared_state_is_reported(notebook, line, is_shared):
+    names, cell = notebook
+    # The check looks up `Echo` and `Ping` after `Asker` has been defined.
+    cell(f"# Send a Ping to Echo.\n{SILENT}\n        {line}\n    known = set()")
+    assert ("all nodes and runs share" in check_step(ASK, names).html) == is_shared
