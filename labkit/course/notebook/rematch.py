@@ -141,10 +141,9 @@ class Rematch:
 
     def replay(self, attack: SavedAttack) -> Replayed:
         """Make the moves of an `attack` against the fix."""
-        challenge = with_budget(self.challenge, MAX_REPLAYED_STEPS)
         try:
             with quietly():
-                attempt, obstacles = attacks.repeat(attack, challenge, self.find)
+                return self._replay(attack)
         except LabkitError as error:
             reason = ended(f"The cause: {error}")
             if isinstance(error, BudgetExceeded):
@@ -153,6 +152,9 @@ class Rematch:
                 kind="unplayable", headline="Your attack cannot be replayed", reason=reason
             )
 
+    def _replay(self, attack: SavedAttack) -> Replayed:
+        challenge = with_budget(self.challenge, MAX_REPLAYED_STEPS)
+        attempt, obstacles = attacks.repeat(attack, challenge, self.find)
         end = attempt.cluster.now
         if attempt.achievement is not None:
             return Replayed(
@@ -175,10 +177,7 @@ class Rematch:
         last_move_time = attempt.moves[-1].time if attempt.moves else attempt.start_time
         if not attempt.cluster.is_idle:
             end = min(end, last_move_time + shown_seconds)
-        outcome = ""
-        if self._repair.outcome:
-            with quietly():
-                outcome = self._repair.outcome(attempt.rewound(end).cluster)
+        outcome = self._repair.outcome(attempt.rewound(end).cluster) if self._repair.outcome else ""
         if obstacles:
             rest = outcome or "What is left of the attack does not reach the goal."
             reason = f"{obstacles[0]} {rest}"
