@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.harness.units import judge, rejection
+from tests.harness.units import judge, rejection, rematch
 from tests.units.test_shards_unit import ACCEPTS_DUPLICATES, RETRIES_SLOWLY
 
 pytestmark = pytest.mark.usefixtures("slow")
@@ -193,3 +193,125 @@ def test_the_hint_about_a_stuck_lock_follows_the_run(wrong_line, hint):
 def test_a_type_error_in_reading_a_frame_is_quoted_with_its_line(line, words):
     verdict = rejection("sockets", "frames", f"async def read_frame(reader):\n    {line}")
     assert words in verdict and f"`{line}`" in verdict
+
+
+IGNORES_RECOVERY = """
+class Listener(Listener):
+    @on(AllWell)
+    def hear(self, msg, sender):
+        self.silence.reset(20)
+"""
+FORGETS_TIMER_AFTER_ALARM = """
+class Listener(Listener):
+    @on(AllWell)
+    def hear(self, msg, sender):
+        if not self.alarm:
+            self.silence.reset(20)
+        self.alarm = False
+"""
+KEEPS_IF_NEWER = """
+class ConvergingCity(SessionCity):
+    @on(Note)
+    def keep(self, note, sender):
+        if note.time > {than}:
+            self.notes[note.key] = note.value
+            self.times[note.key] = {stamp}
+"""
+ANY_KEY = KEEPS_IF_NEWER.format(than="max(self.times.values(), default=0)", stamp="note.time")
+TIME_OF_ARRIVAL = KEEPS_IF_NEWER.format(than="self.times.get(note.key, 0)", stamp="self.now")
+RETURNS_ACKNOWLEDGEMENT = """
+class LinearizablePhone(QuorumPhone):
+    async def newest(self):
+        return (await self.ask(3, await super().newest()))[0]
+"""
+ALWAYS_ASKS = """
+class Puller(Puller):
+    def round(self):
+        self.send(self.random.choice(self.peers), Ask())
+"""
+REPLACES_ALL = """
+class Sharing(Sharer):
+    def keep(self, change):
+        self.notes = {change.name: change.text}
+        self.seen |= change.seen | {change.name}
+"""
+GIVES_UP_FOR_GOOD = """
+class Ada(Node):
+    def start(self):
+        self.thinks = "dead"
+        self.send("bob", Question())
+
+    @on(Answer)
+    def answered(self, msg, sender):
+        pass
+"""
+SWAPS_FIELDS = """
+class Waiter(Waiter):
+    @on(Buy)
+    async def buy(self, msg, sender):
+        bill = await super().buy(msg, sender)
+        return Bill(number=bill.euros + 10, euros=bill.number)
+"""
+ALWAYS_ABORTS = """
+class TwoPhaseAgency(Agency):
+    async def arrange(self, trip):
+        await self.call("airline", Prepare(trip), timeout=None)
+        self.broadcast(Decision(trip, False))
+"""
+
+
+@pytest.mark.parametrize(
+    ("unit", "step", "code", "verdict"),
+    [
+        ("welcome", "patience", GIVES_UP_FOR_GOOD, "before even a healthy Bob"),
+        ("failure-detection", "silence", IGNORES_RECOVERY, "A heartbeat arrived at 73 s"),
+        ("failure-detection", "silence", FORGETS_TIMER_AFTER_ALARM, "capsized at 77 s"),
+        ("clocks", "seen", REPLACES_ALL, "Bob had not seen that when writing"),
+        ("consistency", "agree", ANY_KEY, "diverge"),
+        ("consistency", "agree", TIME_OF_ARRIVAL, "diverge"),
+        ("quorums", "write back", RETURNS_ACKNOWLEDGEMENT, "which is older"),
+        ("gossip-and-crdts", "pull the news", ALWAYS_ASKS, "although it knows the news"),
+    ],
+    ids=lambda value: "code" if "\n" in value else value,
+)
+def test_a_nearly_right_answer_is_rejected_for_its_own_fault(unit, step, code, verdict):
+    assert verdict in rejection(unit, step, code)
+
+
+@pytest.mark.parametrize(
+    ("unit", "step", "code"),
+    [
+        ("failure-detection", "silence", IGNORES_RECOVERY),
+        ("atomic-commit", "both or none", ALWAYS_ABORTS),
+    ],
+    ids=["heartbeat", "decision"],
+)
+def test_no_row_misses_the_reply_to_a_message_that_needs_none(unit, step, code):
+    assert "no reply follows" not in "\n".join(rows(unit, step, code))
+
+
+@pytest.mark.parametrize(("code", "is_shared"), [(SHARED_NUMBER, True), (SWAPS_FIELDS, False)])
+def test_shared_attributes_are_blamed_only_for_the_latest_guests_number(code, is_shared):
+    hint = judge("remote-calls", "bills", code).counterexample.violation.hint
+    assert ("share the attributes" in hint) == is_shared
+
+
+def test_a_server_that_votes_twice_is_not_said_to_have_heard_of_no_leader():
+    replayed = rematch("raft-election", "one vote each", VOTES_FOR_ALL)
+    assert replayed.reason.endswith("both lead.")
+
+
+COUNTS_IN_ITS_CLASS = """
+class Chatterbox(Villager):
+    told = []
+
+    def tell(self):
+        super().tell()
+        self.told.append(1)
+        if len(self.told) < 20:
+            self.after(0.1, self.tell)
+"""
+
+
+def test_an_attack_that_shared_state_makes_unrepeatable_does_not_end_the_check():
+    assert rematch("welcome", "rumour", COUNTS_IN_ITS_CLASS).kind == "unplayable"

@@ -108,14 +108,14 @@ def _find_undecided_trip(past: Past) -> Violation | None:
                 diagnosis="held",
                 evidence=_cite_trip(past, min(held_trips)),
             )
-    booked_count = len(trips(past, "airline", "booked"))
-    if booked_count < MIN_BOOKINGS:
-        text = f"only {booked_count} of 100 clients have a trip, though there is room for 75"
+    booked = trips(past, "airline", "booked")
+    if len(booked) < MIN_BOOKINGS:
+        text = f"{len(booked)} of 100 clients have a trip, though the hotel has 75 free rooms"
         return Violation(
             text,
             ["agency"],
             "If both companies say Yes(), send both Decision(trip=trip, commit=True)",
-            evidence=cite_stall(past, "agency"),
+            evidence=_cite_trip(past, min(set(TRIPS) - booked)) or cite_stall(past, "agency"),
         )
     return None
 

@@ -225,7 +225,8 @@ def _wrong_versions(past: Past, changes: Changes, phone: str) -> Violation | Non
         author = _display_name(changes.author[lost_text])
         concurrent = latest & shown
         if concurrent:
-            why = f"{author} had not seen “{min(concurrent)}”: keep both"
+            rival = _display_name(changes.author[min(concurrent)])
+            why = f"{rival} had not seen that when writing “{min(concurrent)}”: keep both"
         else:
             why = "it is new: put it on the screen"
         return Violation(

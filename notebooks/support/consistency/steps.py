@@ -170,16 +170,28 @@ def report_wait(trace: Trace) -> str:
 
 
 def concurrent_writes(s: Scenario) -> None:
-    """Ann in Paris and Bob in Tokyo write at nearly the same time, and then the writes stop."""
+    """Ann in Paris and Bob in Tokyo write at nearly the same time, and then the writes stop.
+
+    In some runs the last dinner closely follows another from the same city, which catches a
+    replica that records the time of arrival. In others, a newer note has another key.
+    """
     cluster = s.cluster
     rng = random.Random(cluster.seed)
     cluster.link("paris", "tokyo", latency=rng.uniform(2.0, MAX_REPLICATION_DELAY))
     cluster.run(0.1)
-    writes = [("Ann", "paris", "pizza"), ("Bob", "tokyo", "sushi")]
-    if s.draw(is_bob_first=(True, False)):
+    writes = [("Ann", "paris", "dinner", "pizza"), ("Bob", "tokyo", "dinner", "sushi")]
+    is_bob_first, third_key = s.draw(
+        is_bob_first=(True, False), third_key=(None, "dinner", "lunch")
+    )
+    if is_bob_first:
         writes.reverse()
-    for name, city, dinner in writes:
-        write = request(cluster, "Write", key="dinner", value=dinner)
+    first_writer, last_writer = (write[:2] for write in writes)
+    if third_key == "dinner":
+        writes.insert(1, (*last_writer, "dinner", "soup"))
+    elif third_key == "lunch":
+        writes.append((*first_writer, "lunch", "soup"))
+    for name, city, key, value in writes:
+        write = request(cluster, "Write", key=key, value=value)
         cluster.client(name).invoke(city, write, timeout=None)
         cluster.run(rng.uniform(0.1, 1.0))
     cluster.run(2 * MAX_REPLICATION_DELAY)
@@ -198,8 +210,9 @@ convergence = Rule(
 @convergence.on_end
 def _find_divergence(past: Past) -> Violation | None:
     paris, tokyo = dinners(past)
-    last_value = past.calls[-1].request["value"]
-    last_arrivals = [step for city in CITIES for step in past.steps(city)[-2:] if step.message]
+    dinner_writes = [call for call in past.calls if call.request["key"] == "dinner"]
+    last_value = dinner_writes[-1].request["value"]
+    last_arrivals = [step for city in CITIES for step in past.steps(city)[-3:] if step.message]
     evidence = [cite(arrival, describe_step(arrival)) for arrival in last_arrivals]
     if paris != tokyo:
         return Violation(
@@ -362,6 +375,7 @@ STEPS = (
             roles={"paris": "ConvergingCity", "tokyo": "ConvergingCity"},
         ),
         report_convergence,
+        seeds=range(1, 7),
     ),
     StepCheck(
         "fast reads",

@@ -20,7 +20,6 @@ from labkit.authoring import (
     StepCheck,
     Violation,
     cite,
-    cite_stall,
     describe_step,
 )
 
@@ -82,15 +81,19 @@ GRACE_SECONDS = 2.0  # for solutions that poll the clock once a second
 def capsize(s: Scenario) -> None:
     """The boat sails, capsizes, and resumes her heartbeats a minute later.
 
-    In every third run, she capsizes before her first heartbeat.
+    In every third run, she capsizes before her first heartbeat, and again after a single one.
     """
     cluster = s.cluster
-    if s.draw(sails=(False, True, True)):
+    sails = s.draw(sails=(False, True, True))
+    if sails:
         cluster.run(60)
     cluster.run(random.Random(cluster.seed).uniform(0, HEARTBEAT_INTERVAL))
     cluster.crash("boat")
     cluster.run(60)
     cluster.restart("boat")
+    if not sails:
+        cluster.run(1.5 * HEARTBEAT_INTERVAL)
+        cluster.crash("boat")
     cluster.run(30)
 
 
@@ -103,7 +106,7 @@ def _alarm_changes(past: Past) -> list[Step]:
     ]
 
 
-accuracy = Rule("Accuracy", "The alarm sounds only while the boat is silent.")
+accuracy = Rule("Accuracy", "The alarm sounds only while the boat has been silent for 20 s.")
 
 
 @accuracy.on_change("alarm")
@@ -141,16 +144,14 @@ def _early_alarm(past: Past, step: Step) -> Violation | None:
 @accuracy.on_boot
 def _expect_alarm_to_stop(past: Past, step: Step) -> None:
     if step.node == "boat" and "boat" in past.crashed:
-        text = (
-            f"The boat has been sending heartbeats again since {step.time:.0f} s, but the alarm "
-            "still sounds"
-        )
 
         def still_sounds() -> Violation | None:
             if not past.state["guard"]["alarm"]:
                 return None
+            heartbeat = [own for own in past.steps("guard") if own.message][-1]
+            text = f"A heartbeat arrived at {heartbeat.time:.0f} s, but the alarm still sounds"
             evidence = [
-                *cite_stall(past, "boat"),
+                cite(heartbeat, describe_step(heartbeat)),
                 past.cite("guard", "alarm", "the alarm goes off"),
             ]
             return Violation(text, ["guard"], diagnosis="never-stops", evidence=evidence)
@@ -166,14 +167,14 @@ completeness = Rule("Completeness", "The alarm goes off soon after the boat caps
 def _expect_alarm(past: Past, crash: Event) -> None:
     deadline = TIMEOUT + MAX_DELAY + GRACE_SECONDS
     text = f"The boat capsized at {crash.time:.0f} s, and {deadline:.0f} s later there is no alarm"
-    hint = "When nothing arrives, no message handler runs. What else could set self.alarm to True?"
+    hint = "When nothing arrives, only a timer can set self.alarm. Is one due after 20 s?"
 
     def stays_silent() -> Violation | None:
-        if _alarm_changes(past):
+        if past.state["guard"]["alarm"]:
             return None
         last_step = past.steps("guard")[-1]
         evidence = [
-            cite(last_step, f"{describe_step(last_step)}, which is its last step"),
+            cite(last_step, f"{describe_step(last_step)}, and does not run again in time"),
             cite(crash, "the boat capsizes"),
         ]
         return Violation(text, ["guard"], "" if last_step.timer else hint, evidence=evidence)

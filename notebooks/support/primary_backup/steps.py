@@ -103,8 +103,8 @@ def _sold_twice(past: Past, step: Step) -> Violation | None:
     ]
     if not past.sent("backup", "Seat"):
         hint = (
-            "While one sale waits for the backup, the next sale can change self.sold. Did you "
-            "copy it first?"
+            "While one sale waits for the backup, another sale can change self.sold. Does your "
+            "code read or change it after an await?"
         )
         return Violation(
             text, [fan, first_owner], hint=hint, diagnosis="interleaved", evidence=evidence

@@ -27,6 +27,7 @@ from .challenges import describe_reads
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 PHONES = {"Dora": "phone1", "Ann": "phone2", "Bob": "phone3"}
 CHANGES = 20  # gate changes in one run, before two servers crash
+OVERLAPPED_VERSIONS = (14, 16, 18, 20)  # Dora begins the next write while Ann is reading these
 REPLY_TIMEOUT = 10.0  # seconds that a client waits for its phone
 SLOW_LATENCY = 1.0  # seconds that a message takes on a slow link
 SLOWEST_LATENCY = 1.3  # more than on any link over which a later cell lets a `QuorumPhone` read
@@ -74,6 +75,16 @@ def announced(s: Scenario) -> None:
     _crash_two_servers(s)
 
 
+def _read_during_write(s: Scenario, server: str, version: int) -> None:
+    """Give one server a new gate between the two phases of Ann's read."""
+    read = s.invoke("Ann", PHONES["Ann"], "Read", timeout=REPLY_TIMEOUT)
+    s.wait(SLOW_LATENCY)
+    ask(s, "Dora", "Gate", to=server, version=version, number=_gate_number(version))
+    s.wait_until(
+        lambda: read.outcome != "pending", REPLY_TIMEOUT, may_time_out="a rule reports that"
+    )
+
+
 def half_told(s: Scenario) -> None:
     """Each write reaches one or two servers. Ann looks at her phone, and then Bob looks at his.
 
@@ -86,7 +97,10 @@ def half_told(s: Scenario) -> None:
         _set_slow_links(s, "Ann", s.others(*updated_servers, among=SERVERS)[:3])
         for server in updated_servers:
             ask(s, "Dora", "Gate", to=server, version=version, number=_gate_number(version))
-        ask(s, "Ann", "Read")
+        if version in OVERLAPPED_VERSIONS:
+            _read_during_write(s, updated_servers[0], version + 1)
+        else:
+            ask(s, "Ann", "Read")
         ask(s, "Bob", "Read")
         s.cluster.run(2 * SLOW_LATENCY)  # so that no late reply arrives during the next read
     _crash_two_servers(s)

@@ -7,7 +7,7 @@ from itertools import combinations
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, Parameter
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, Parameter, Past
 from labkit.protocols.raft import RaftElection
 from labkit.view.director import join_names
 
@@ -39,9 +39,10 @@ def both_lead(cluster: Cluster) -> str | None:
     leaders = _in_role(cluster, "leader")
     if len(leaders) < 2:
         return None
-    return (
-        f"{join_names(leaders)} both lead. Hearing of no leader does not mean that there is none."
-    )
+    verdict = f"{join_names(leaders)} both lead."
+    if Past.of(cluster.trace).sent(kind="RequestVote"):
+        return verdict  # In a rematch, the learner's election fails for another reason.
+    return f"{verdict} Hearing of no leader does not mean that there is none."
 
 
 def _highlight_leaders(cluster: Cluster) -> list[Highlight]:

@@ -260,10 +260,13 @@ def _mixed_up_bill(past: Past, bill: Envelope) -> Violation | None:
             for step in past.steps("waiter")
             if step.message and step.message.kind == "Buy"
         ]
+        hint = ""
+        if bill["number"] == past.state["waiter"]["guests"]:
+            hint = "All calls of `buy` share the attributes, but each has its own local variables"
         return Violation(
             f"{guest} was guest {number}, but got the bill with the number {bill['number']}",
             ["waiter"],
-            hint="All calls of `buy` share the attributes, but each has its own local variables",
+            hint=hint,
             evidence=evidence,
         )
 

@@ -27,6 +27,7 @@ from labkit.view.director import join_names
 from .challenges import describe_village
 
 ONE_HOUR = 3600.0  # seconds: longer than any reasonable timeout
+MAX_ROUND_TRIP = 0.05  # seconds, with the default latency
 SETTLE_TIME = 10.0  # seconds in which a connected village must fall silent
 SILENCE = 3.0  # the last seconds of that time, in which no message may be sent
 # Longer than `SETTLE_TIME`, so that no fixed number of repetitions suits all runs.
@@ -150,19 +151,20 @@ def _ada_beliefs(
 
 def check_timeout(find: Callable[[str], Any]) -> str:
     """Check that Ada gives up on a crashed Bob, and show that a slow Bob looks the same to her."""
-    beliefs = [belief for _, belief in _ada_beliefs(find, lambda cluster: None)]
+    timed_beliefs = _ada_beliefs(find, lambda cluster: None)
+    assert all(time >= MAX_ROUND_TRIP for time, belief in timed_beliefs if belief == "dead"), (
+        'Ada thinks "dead" before even a healthy Bob is sure to have replied. A question and its '
+        f"answer take up to {MAX_ROUND_TRIP} s"
+    )
+    beliefs = [belief for _, belief in timed_beliefs]
     final_belief = beliefs[-1] if beliefs else "nothing"
-    assert not (final_belief == "dead" and "alive" in beliefs), (
+    assert not ("dead" in beliefs and "alive" in beliefs), (
         'Bob replied, and Ada thought "alive". Then her timeout expired, and she changed that to '
         '"dead". Check self.thinks before you change it'
     )
     assert final_belief == "alive", (
         f"Bob is running and has replied, but in the end Ada thinks {final_belief!r}. When his "
         'Answer arrives, set self.thinks to "alive"'
-    )
-    assert "dead" not in beliefs, (
-        'Ada thinks "dead" before even a healthy Bob can reply. A question and its answer take up '
-        "to 0.05 s"
     )
 
     after_crash = _ada_beliefs(find, lambda cluster: cluster.crash("bob"))
