@@ -224,11 +224,6 @@ class LinearizablePhone(QuorumPhone):
     async def newest(self):
         return (await self.ask(3, await super().newest()))[0]
 """
-ALWAYS_ASKS = """
-class Puller(Puller):
-    def round(self):
-        self.send(self.random.choice(self.peers), Ask())
-"""
 REPLACES_ALL = """
 class Sharing(Sharer):
     def keep(self, change):
@@ -270,7 +265,6 @@ class TwoPhaseAgency(Agency):
         ("consistency", "agree", ANY_KEY, "diverge"),
         ("consistency", "agree", TIME_OF_ARRIVAL, "diverge"),
         ("quorums", "write back", RETURNS_ACKNOWLEDGEMENT, "which is older"),
-        ("gossip-and-crdts", "pull the news", ALWAYS_ASKS, "although it knows the news"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

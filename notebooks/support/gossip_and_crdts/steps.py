@@ -154,9 +154,7 @@ def closing(s: Scenario) -> None:
 
 
 only_pulls = Rule(
-    "Pull",
-    "A guide asks one peer per round until it knows the news, and sends that only when asked.",
-    memory=Counter,
+    "Pull", "A guide asks one peer per round, and sends the news only when asked.", memory=Counter
 )
 
 
@@ -167,11 +165,6 @@ def _find_forbidden_send(past: Past, message: Envelope) -> Violation | None:
     # Counts the unanswered Asks by (guide, peer), and all Asks by (guide, round).
     ask_counts = past.memory
     if message.kind == "Ask":
-        if message.step is not None and message.step.before["news"]:
-            text = f"{node} asks {other}, although it knows the news"
-            hint = "Only a guide whose `self.news` is None asks"
-            evidence = [cite(message, text), past.cite(node, "news", f"{node} hears the news")]
-            return Violation(text, [node], hint, evidence=evidence)
         ask_counts[node, other] += 1
         ask_counts[node, int(message.time)] += 1
         if ask_counts[node, int(message.time)] > 1:
