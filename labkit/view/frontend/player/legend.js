@@ -28,7 +28,8 @@ export class PictureLegend {
     const { film, id: messageIds } = this.trace;
     for (const { seq, name } of flights) {
       const id = messageIds[seq];
-      if (!film.labels.has(id) && !film.drawings.tags.has(id)) this._types.add(name);
+      const isLabelled = film.names.has(seq) || film.labels.has(id) || film.drawings.tags.has(id);
+      if (!isLabelled) this._types.add(name);
     }
     const key = `${this._types.size} ${glyphs.size}`;
     if (key === this._drawnKey) return;

@@ -1,0 +1,54 @@
+/*
+ * Captions for the named messages of a live view. The director captions only steps that change a
+ * node, and soon skips their repetitions, so these fill its gaps. Nothing is stored for them.
+ */
+import { eventTime } from "../data/film.js";
+
+/** @import { Player } from "../player/player.js" */
+/** @import { Caption } from "../types.d.ts" */
+
+/** During playback, a message that has come further than this would have too short a caption. */
+const MAX_PROGRESS = 0.4;
+
+export class SendCaptions {
+  /** @type {Caption | undefined} Cached, because captions are compared by identity. */
+  _latest;
+
+  /** @param {Player} player */
+  constructor(player) {
+    this.player = player;
+  }
+
+  /**
+   * Return the caption of the latest named message in flight, if it was sent after another's event.
+   * @param {Caption | undefined} other
+   * @returns {Caption | undefined}
+   */
+  after(other) {
+    const { scene, film: { names }, trace, playing } = this.player;
+    const flights = (scene?.flights ?? []).filter(({ seq }) => names.has(seq));
+    const latest = flights.findLast(({ progress }) => !playing || progress <= MAX_PROGRESS);
+    if (!latest) return undefined;
+    const { seq, from: sender } = latest;
+    const time = trace.time[seq];
+    if (other && time <= eventTime(other)) return undefined;
+    if (this._latest?.from === time && this._latest.nodes[0] === sender) return this._latest;
+
+    const copies = flights.filter((flight) =>
+      flight.from === sender && trace.time[flight.seq] === time &&
+      names.get(flight.seq) === names.get(seq)
+    );
+    const receivers = [...new Set(copies.map(({ to }) => to))];
+    this._latest = {
+      kind: "step",
+      words: ["{} sends {} to {}.", sender, names.get(seq), receivers],
+      nodes: [sender],
+      seq,
+      from: time,
+      to: time,
+      seconds: 0,
+      weight: 0,
+    };
+    return this._latest;
+  }
+}
