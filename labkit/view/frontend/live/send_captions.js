@@ -3,12 +3,15 @@
  * node, and soon skips their repetitions, so these fill its gaps. Nothing is stored for them.
  */
 import { eventTime } from "../data/film.js";
+import { YOU } from "../data/you.js";
 
 /** @import { Player } from "../player/player.js" */
 /** @import { Caption } from "../types.d.ts" */
 
 /** During playback, a message that has come further than this would have too short a caption. */
 const MAX_PROGRESS = 0.4;
+/** The weight of a small change of state, as in labkit/view/director/caption.py. */
+export const DETAIL = 1;
 
 export class SendCaptions {
   /** @type {Caption | undefined} Cached, because captions are compared by identity. */
@@ -26,28 +29,29 @@ export class SendCaptions {
    */
   after(other) {
     const { scene, film: { names }, trace, playing } = this.player;
-    const flights = (scene?.flights ?? []).filter(({ seq }) => names.has(seq));
-    const latest = flights.findLast(({ progress }) => !playing || progress <= MAX_PROGRESS);
-    if (!latest) return undefined;
-    const { seq, from: sender } = latest;
+    const flights = (scene?.flights ?? []).filter(({ seq, from }) =>
+      names.has(seq) && from !== YOU
+    );
+    const flight = flights.findLast(({ progress }) => !playing || progress <= MAX_PROGRESS);
+    if (!flight) return undefined;
+    const { seq, from: sender } = flight;
     const time = trace.time[seq];
     if (other && time <= eventTime(other)) return undefined;
     if (this._latest?.from === time && this._latest.nodes[0] === sender) return this._latest;
 
-    const copies = flights.filter((flight) =>
-      flight.from === sender && trace.time[flight.seq] === time &&
-      names.get(flight.seq) === names.get(seq)
+    const copies = flights.filter(({ seq: copy, from }) =>
+      from === sender && trace.time[copy] === time && names.get(copy) === names.get(seq)
     );
     const receivers = [...new Set(copies.map(({ to }) => to))];
+    const words = ["{} sends {} to {}.", sender, names.get(seq), receivers];
+    const moment = { seq, from: time, to: time, seconds: 0 };
     this._latest = {
       kind: "step",
-      words: ["{} sends {} to {}.", sender, names.get(seq), receivers],
+      isSend: true,
+      words,
       nodes: [sender],
-      seq,
-      from: time,
-      to: time,
-      seconds: 0,
-      weight: 0,
+      weight: DETAIL,
+      ...moment,
     };
     return this._latest;
   }
