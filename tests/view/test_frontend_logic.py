@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from labkit.view.director.news import MAX_REMEMBERED_NAMES
 from tests.harness.frontend import run_with_frontend
 
 pytestmark = pytest.mark.usefixtures("nodejs")
@@ -68,3 +69,15 @@ def test_latencies_are_regional_only_if_every_link_has_one_and_they_differ(tmp_p
     }
     """
     assert run_with_frontend(script, tmp_path).split() == ["true", "false", "false"]
+
+
+def test_a_film_forgets_the_oldest_names_of_messages(tmp_path: Path) -> None:
+    script = """
+    import { Film } from "./frontend/data/film.js";
+    const film = new Film();
+    for (let seq = 0; seq < 20000; seq += 1) {
+      film.update({ start: 0, captions: [], names: [[seq, "Ping"]], read: seq + 1 });
+    }
+    console.log(JSON.stringify([film.names.size, film.names.get(19999)]));
+    """
+    assert json.loads(run_with_frontend(script, tmp_path)) == [MAX_REMEMBERED_NAMES, "Ping"]
