@@ -154,7 +154,7 @@ def test_the_buttons_leave_the_card_you_if_a_nodes_tables_share_its_column():
     cast = Cast(is_live=True)
     cast.reserve_requests(["boss"], ["Transact"])
     Director(cluster.trace, Focus(show=["disk"]), cast=cast).since()
-    seats = Floor(make_plan(cast, groups={}), ROOM).seats
+    seats = Floor(make_plan(cast, groups={}), (750, HEIGHT)).seats  # too narrow for three columns
     assert seats["you"].centre[0] == seats["boss"].centre[0]
     assert not seats["you"].shape["rooms"]
 
