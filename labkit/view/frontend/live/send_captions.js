@@ -43,15 +43,16 @@ export class SendCaptions {
       from === sender && trace.time[copy] === time && names.get(copy) === names.get(seq)
     );
     const receivers = [...new Set(copies.map(({ to }) => to))];
-    const words = ["{} sends {} to {}.", sender, names.get(seq), receivers];
-    const moment = { seq, from: time, to: time, seconds: 0 };
     this._latest = {
       kind: "step",
       isSend: true,
-      words,
+      words: ["{} sends {} to {}.", sender, names.get(seq), receivers],
       nodes: [sender],
       weight: DETAIL,
-      ...moment,
+      seq,
+      from: time,
+      to: time,
+      seconds: 0,
     };
     return this._latest;
   }
