@@ -153,7 +153,7 @@ def test_a_picture_has_the_written_names_and_its_trace_is_judged_as_before() -> 
     assert reread.digest() == cluster.trace.digest()
     assert len(Past.of(reread).sent(kind="Forward")) == 2
     for run in (cluster.trace, document):
-        assert "n2 receives Left from n1" in transcript(run)
+        assert "n2 receives Left [] from n1" in transcript(run)
 
 
 def test_a_node_that_is_drawn_as_its_part_is_captioned_with_the_written_names() -> None:
