@@ -244,14 +244,12 @@ def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> Ca
         return Cause("ignores-decision", evidence=[cite(received[-1], text)])
 
     requests = about(name, past.sent(bank, "DecisionRequest"))
-    recent_requests = [
-        request for request in requests if request.receiver == other and request.time >= since
-    ]
-    has_asked_other = any(request.receiver == other for request in requests)
-    remark = "" if has_asked_other else f", but never {other}"
+    requests_to_other = [request for request in requests if request.receiver == other]
+    recent_requests = [request for request in requests_to_other if request.time >= since]
+    remark = "" if requests_to_other else f", but never {other}"
     evidence = [
         cite(request, f"{bank} asks {request.receiver} for the decision{remark}")
-        for request in (recent_requests or requests)[-1:]
+        for request in (requests_to_other or requests)[-1:]
     ]
     for decision in about(name, past.sent(kind="Decision", to=bank))[-1:]:
         if decision.dropped:
@@ -262,7 +260,7 @@ def unresolved(past: Past, bank: str, other: str, name: str, since: float) -> Ca
     if recent_requests:
         hint = f"{bank} asks {other}, which sends no Decision. What can it say?"
         return Cause("no-answer", hint, evidence)
-    hint = f"{bank} has not sent {other} a DecisionRequest since {since:.2f} s"
-    if not requests:
-        hint = f"{bank} has never asked {other} for this decision"
+    hint = f"{bank} has never asked {other} for this decision"
+    if requests_to_other:
+        hint = f"{bank} last asked {other} for this decision at {requests_to_other[-1].time:.3f} s"
     return Cause("does-not-ask", hint, evidence)
