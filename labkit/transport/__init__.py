@@ -4,11 +4,9 @@
 
 - `TcpCluster(Player, size=3)`: a whole cluster in this process, over TCP on loopback.
 - `connect("127.0.0.1:7001")`: a client of a node that runs in a process of its own (`labkit node`).
-- `wait(coroutine)`: for sockets of your own, in a function that cannot `await`.
 """
 
-from labkit.transport.blocking import wait
 from labkit.transport.client import Remote, connect
 from labkit.transport.cluster import TcpCluster
 
-__all__ = ["Remote", "TcpCluster", "connect", "wait"]
+__all__ = ["Remote", "TcpCluster", "connect"]

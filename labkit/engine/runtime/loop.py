@@ -60,7 +60,7 @@ GC_INTERVAL = 50_000
 _HIGH_ENTRY_NUMBERS_START = 1 << 60
 _END_ENTRY_NUMBER = 1 << 62
 
-# Bound here, because `labkit.transport` may later let nest_asyncio2 replace `asyncio.Future`.
+# Bound here, because a notebook may later let nest_asyncio2 replace `asyncio.Future`.
 _BuiltinFuture = asyncio.Future
 
 # A stack frame belongs to asyncio if its globals are those of one of asyncio's modules.
