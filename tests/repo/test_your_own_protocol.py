@@ -4,10 +4,11 @@ import re
 from pathlib import Path
 from typing import Any
 
+import matplotlib.pyplot as plt
 import pytest
 
 import labkit.explore
-from labkit.explore import explore
+from labkit.explore import Crashes, SystemModel, explore
 
 PAGE = (Path(__file__).parents[2] / "docs" / "your-own-protocol.md").read_text("utf-8")
 PROGRAM = "\n".join(re.findall(r"^```python\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE))
@@ -24,10 +25,20 @@ def test_each_search_has_the_outcome_that_the_text_describes(monkeypatch) -> Non
     monkeypatch.setattr(labkit.explore, "explore", short_search)
     names: dict[str, Any] = {"__name__": "tutorial"}
     exec(PROGRAM, names)
+    plt.close("all")
 
     assert names["unreliable_network"].outcome == "holds"
     assert names["fixed"].outcome == "holds"
     for name in ("crashing_servers", "jumping_clocks", "pausing_workers"):
         assert names[name].counterexample.violation.property == "mutual_exclusion", name
     assert names["crashing_servers"].counterexample.faults.only("restart")
+    messages, latencies = zip(*names["costs"].values(), strict=True)
+    assert messages == tuple(2 + 3 * size for size in names["costs"])
+    assert list(latencies) == sorted(latencies)
+    assert repr(names["cluster"].sent) in PAGE
+
     names["test_a_job_is_done_while_one_server_is_down"]()
+    crashing_workers = SystemModel(faults=(Crashes(of=("w*",)),))
+    nodes = names["redlock"](names["PatientServer"])
+    report = short_search(nodes, names["two_clients"], names["RULES"], crashing_workers, runs=10)
+    assert report.outcome == "holds"

@@ -12,7 +12,6 @@ from labkit import Message, Node, on
 BROKERS = ("b1", "b2")
 HEARTBEAT_INTERVAL = 0.1
 SESSION_TIMEOUT = 0.25  # the controller suspects a broker that has missed two heartbeats
-FETCH_INTERVAL = 0.05
 RETRY_TIMEOUT = 0.1  # twice the longest round trip on a healthy link
 
 
@@ -62,6 +61,8 @@ class Controller(Node):
 
 class BaseBroker(Node):
     """A broker without replication. A subclass adds `truncate`, `fetch` and their handlers."""
+
+    FETCH_PAUSE = 0.05  # between a reply and the follower's next request
 
     def start(self):
         self.log, self.watermark = self.disk.get("log", ([], 0))
@@ -127,7 +128,7 @@ class BaseBroker(Node):
         await self.truncate()
         while True:
             await self.fetch()
-            await self.sleep(FETCH_INTERVAL)
+            await self.sleep(self.FETCH_PAUSE)
 
     async def ask_leader(self, request):
         """Send a request to the leader until it replies, and return the reply."""
