@@ -36,10 +36,14 @@ def with_checksum(source: str) -> str:
 
 
 def is_unedited_copy(text: str) -> bool:
-    """Return whether a cell or a file ends with an unchanged result of `with_checksum`."""
+    """Return whether a cell or a file ends with an unchanged result of `with_checksum`.
+
+    A main block may follow it.
+    """
     _, _, copy = text.partition(_CHECKSUM_COMMENT)
     checksum, _, source = copy.partition("\n")
-    return checksum.strip() == _checksum(source)
+    cell = Cell.parse("", source)
+    return checksum.strip() == _checksum(cell.only(cell.outside_main_blocks))
 
 
 def _checksum(source: str) -> str:

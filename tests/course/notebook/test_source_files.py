@@ -191,6 +191,10 @@ def test_the_command_restarts_itself_with_the_graders_hash_seed(student: Student
 # --- The stock labs
 
 
+def text_of(lab: Lab) -> str:
+    return "\n".join(cells.texts(lab.notebook, "markdown"))
+
+
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("stock_lab", COURSE.labs, ids=lambda lab: lab.name)
 def test_a_stock_labs_file_is_blank_at_first_and_can_hold_the_reference(stock_lab: Lab) -> None:
@@ -201,6 +205,7 @@ def test_a_stock_labs_file_is_blank_at_first_and_can_hold_the_reference(stock_la
         terminal.create_source_file(stock_lab, file)
         starter = source_file.as_notebook(file.read_bytes(), "file")
         assert not blank.is_changed_in(starter)
+        assert ("__main__" in file.read_text("utf-8")) == ("## Watch it" in text_of(stock_lab))
         assert not saved_program(stock_lab, names, starter).missing
         assert 'id="Hand-it-in"' in terminal.write_page(stock_lab, "").read_text("utf-8")
 
