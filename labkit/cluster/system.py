@@ -132,7 +132,7 @@ class DistributedSystem:
         self.cluster.run(seconds)
 
     def view(self, *views: str, **options: Any) -> None:
-        """Show the system live in a notebook. `views` and `options` are as for `Cluster.view`."""
+        """Show the system live. `views` and `options` are as for `Cluster.view`."""
         self.cluster.view(*views, **options)
 
     def __getattr__(self, name: str) -> NoReturn:

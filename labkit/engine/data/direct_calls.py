@@ -7,6 +7,7 @@ itself, so none can forget to.
 """
 
 import linecache
+import os
 import re
 import sys
 import traceback
@@ -20,6 +21,8 @@ _PASSING_MODULES = (
     "labkit.protocols.",
     "labkit.transport.cluster",
 )
+# These run code while something else is waiting for it to end.
+_RUNNERS = re.compile(r"(_frozen_)?importlib|(asyncio|multiprocessing|threading|unittest)\b")
 _POSITIVE_ASSERTION = re.compile(r"\s*assert\b(?!\s+not\b)")
 
 
@@ -30,6 +33,13 @@ def is_direct(frame: FrameType) -> bool:
         if module.startswith("labkit.") and not module.startswith(_PASSING_MODULES):
             return False
     return True
+
+
+def is_from_script(frame: FrameType) -> bool:
+    """Return whether a frame was reached directly from a script, and not by an import or a test."""
+    modules = (str(caller.f_globals.get("__name__")) for caller, _ in traceback.walk_stack(frame))
+    is_under_pytest = "PYTEST_VERSION" in os.environ  # The processes of a test inherit it.
+    return is_direct(frame) and not is_under_pytest and not any(map(_RUNNERS.match, modules))
 
 
 class Assertable:

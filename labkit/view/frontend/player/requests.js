@@ -182,7 +182,7 @@ export class RequestCard {
     const liveHint = film.offer
       ? "Choose a node, and click a request to send it there."
       : "The requests of this run appear here.";
-    const hint = port ? liveHint : "This is a recording. Run the cell to send requests.";
+    const hint = port ? liveHint : "This is a recording. Run its code to send requests.";
     const emptyRow = html("li", { class: "lk-no-requests" }, hint);
     setChildren(this._list, requests.length ? requests.map(requestRow) : emptyRow);
     this._list.tabIndex = requests.length ? 0 : -1; // so that the keyboard can scroll it

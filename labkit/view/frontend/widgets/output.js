@@ -31,6 +31,8 @@ const WAITING = "Waiting for the kernel. Your clicks take effect when it answers
   "If it was restarted, run this cell again.";
 const LOST = "The kernel has stopped or restarted, so this is no longer live. " +
   "Run the cells up to this one again.";
+const SCRIPT_IS_BUSY = "Waiting for your script. Your clicks take effect when it answers.";
+const SCRIPT_HAS_GONE_ON = "This is no longer live. To go on watching, run your script again.";
 
 // The sentence stands both inside and outside of shadow roots, so no one style sheet reaches it.
 const QUIET_STYLE = "margin:4px 0;font:12px system-ui,sans-serif;opacity:.8";
@@ -55,11 +57,12 @@ class Output {
    */
   constructor(model, element, createContent) {
     this._element = element;
+    this._isScript = model.isScript;
     this._connection = new Connection(model, (status) => this._onStatus(status));
     this._content = createContent(this._connection);
     this._content.element.style.cssText = OFFSTAGE_STYLE;
     element.append(this._content.element);
-    this._say(CONNECTING, QUIET_STYLE);
+    if (!this._isScript) this._say(CONNECTING, QUIET_STYLE);
   }
 
   /** Put the content in the place of the static version. */
@@ -91,7 +94,9 @@ class Output {
     if (status === "lost") {
       if (this._isShown && this._content.outliveKernel) this._content.outliveKernel();
       else this._removeContent();
-      this._say(LOST);
+      this._say(this._isScript ? SCRIPT_HAS_GONE_ON : LOST);
+    } else if (status === "waiting" && this._isScript) {
+      this._say(SCRIPT_IS_BUSY);
     } else if (status === "waiting") {
       this._say(this._isShown ? WAITING : NOT_CONNECTED);
     } else if (this._isShown) {
