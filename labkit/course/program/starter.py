@@ -54,8 +54,8 @@ def _checksum(source: str) -> str:
 class Starter:
     """The definitions in some handed-out code.
 
-    A statement is `in` the starter if it differs from one of them only in layout, comments and
-    docstrings. A copy from before the course reworded those is therefore still recognized.
+    A statement is `in` the starter if it differs from one of them only in layout, comments,
+    docstrings and parameter types. A copy from before the course changed those is still recognized.
     """
 
     def __init__(self, source: str):
