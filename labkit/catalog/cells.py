@@ -38,6 +38,7 @@ ELLIPSIS = "..."
 
 ROLES = ("given", "solution", "check")  # see the module's docstring
 DIAGRAM_TAG = "diagram"  # of a cell whose picture learners see without running it
+NOTEBOOK_ONLY = "notebook-only"  # the tag or the class of what a source file's page leaves out
 # Matches BEGIN or END in any spelling that an author might use, such as "### begin solution".
 MARKER = re.compile(
     r"^(?P<indent>[ \t]*)#+[ \t]*(?P<word>BEGIN|END)[ \t]+SOLUTION\b.*$",
@@ -239,8 +240,13 @@ def role(cell: Any) -> str | None:
 
 def is_diagram(cell: Any) -> bool:
     """Return whether this is a code cell that its author has tagged as a diagram."""
+    return cell["cell_type"] == "code" and has_tag(cell, DIAGRAM_TAG)
+
+
+def has_tag(cell: Any, tag: str) -> bool:
+    """Return whether a cell has this tag."""
     tags = cell["metadata"].get("tags")
-    return cell["cell_type"] == "code" and isinstance(tags, list) and DIAGRAM_TAG in tags
+    return isinstance(tags, list) and tag in tags
 
 
 def _metadata(cell: Any, key: str) -> dict[str, Any]:

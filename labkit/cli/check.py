@@ -102,10 +102,12 @@ def _use_course_elsewhere(file: Path | None) -> None:
 
 def _default_file(lab: Lab) -> Path:
     from labkit.course.notebook import kept_code, terminal
+    from labkit.course.notebook.briefing import plain
 
     file = kept_code.working_file(lab)
     if not file.exists():
         origin = terminal.create_source_file(lab, file)
+        click.echo(f"{plain(terminal.introduction(lab)).removeprefix('# ')}\n")
         click.echo(f"Created {file} for you to edit. {origin}\n")
     return file
 
