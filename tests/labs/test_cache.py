@@ -57,7 +57,7 @@ def test_expiry_alone_fails_with_leases_of_any_length(mutant, seconds, rule):
 
 @pytest.mark.parametrize("seconds", [0.098, 0.137])
 def test_slow_misses_still_count_as_steady_reads(seconds):
-    fetch = "def fetch(self, msg, sender):"
+    fetch = "def fetch(self, msg: Fetch, sender):"
     slow_fetch = f"async {fetch}\n        await self.sleep({seconds})"
     run = CACHE.run(CACHE.wrong("never-caches").replace(fetch, slow_fetch), "copies", 0)
     assert run.violation.cause[0] == "Caching"

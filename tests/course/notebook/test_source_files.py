@@ -1,6 +1,7 @@
 """`labkit check LAB [FILE]`: a lab in a source file has the track and the records of a notebook."""
 
 import os
+import re
 import runpy
 import subprocess
 import sys
@@ -9,12 +10,17 @@ from pathlib import Path
 from unittest.mock import patch
 
 import click
+import nbformat
 import pytest
+from bs4 import BeautifulSoup
+from nbformat.v4 import new_code_cell, new_markdown_cell
 
 from labkit import LabkitError
 from labkit.authoring.labs import load
 from labkit.catalog import Lab, cells, import_file
 from labkit.course import check
+from labkit.course.files.sealed import rendered
+from labkit.course.files.stage_texts import read_stage_texts
 from labkit.course.notebook import kept_code, terminal
 from labkit.course.notebook.judging import Judging
 from labkit.course.program import source_file
@@ -94,10 +100,11 @@ def test_a_failure_has_its_task_and_a_page_and_a_pass_is_recorded_and_kept(stude
     for text in ("he bug is safe wrong", "This is hint 2", 'id="Stage-4:-Four"'):
         assert text in page.read_text("utf-8")
 
-    write()
+    FILE.write_text(f"{write().read_text()}\nif __name__ == '__main__':\n    print(Server)\n")
     assert labkit("check", "first").exit_code == 0
     assert set(recorded_shares().values()) == {1}
     *_, kept_file = sorted(page.parent.glob("kept-*"))
+    assert "__main__" not in kept_file.read_text("utf-8")
     assert labkit("check", "first", kept_file, "--submit").exit_code == 0
 
 
@@ -205,7 +212,6 @@ def test_a_stock_labs_file_is_blank_at_first_and_can_hold_the_reference(stock_la
         terminal.create_source_file(stock_lab, file)
         starter = source_file.as_notebook(file.read_bytes(), "file")
         assert not blank.is_changed_in(starter)
-        assert ("__main__" in file.read_text("utf-8")) == ("## Watch it" in text_of(stock_lab))
         assert not saved_program(stock_lab, names, starter).missing
         assert 'id="Hand-it-in"' in terminal.write_page(stock_lab, "").read_text("utf-8")
 
@@ -243,8 +249,67 @@ def test_a_file_is_checked_in_its_own_course_from_any_folder(
     assert labkit("check", "first", file).exit_code == 0
 
 
-def test_the_page_leaves_out_the_sections_that_only_run_a_cell() -> None:
-    notebook_cells = cells.read(COURSE.lab("raft-election").notebook).cells
-    text = "\n".join(cell.source for cell in terminal._cells_for_file(notebook_cells))
-    assert "## System model" in text and "## Stage 5" in text
-    assert "## Hand it in" not in text and "cluster.view(" not in text
+def new_file(lab: Lab) -> Path:
+    """Create a lab's file. One that continues another lab begins with that lab's reference."""
+    for earlier_lab in map(COURSE.lab, lab.builds_on):
+        earlier_file = kept_code.working_file(earlier_lab)
+        earlier_file.parent.mkdir(parents=True, exist_ok=True)
+        earlier_file.write_text("\n\n".join(cells.read_sources(earlier_lab.solved)), "utf-8")
+    file = kept_code.working_file(lab)
+    terminal.create_source_file(lab, file)
+    return file
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("stock_lab", COURSE.labs, ids=lambda lab: lab.name)
+def test_a_stock_labs_file_runs_as_a_script_and_is_untouched(stock_lab: Lab, capsys) -> None:
+    file = new_file(stock_lab)
+    runpy.run_path(str(file), run_name="__main__")
+    assert (" nodes at " in capsys.readouterr().out) == ("## Watch it" in text_of(stock_lab))
+
+    source = file.read_text("utf-8")
+    versions = [source, source.replace("seed=1", "seed=2"), source.replace("\n", "\r\n")]
+    if not stock_lab.builds_on:
+        own_code = source.partition("# --- Your code")[2]
+        assert not re.search(r"@on\(.*\n.*\(self, msg,", own_code), "a handler's msg has no type"
+        versions.append(source.replace(own_code, re.sub(r"msg: [\w| ]+,", "msg,", own_code)))
+    blank = BlankAssignment(COURSE, stock_lab.name)
+    for version in versions:
+        assert not blank.is_answered_in(source_file.as_notebook(version.encode(), "file"))
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("stock_lab", COURSE.labs, ids=lambda lab: lab.name)
+def test_a_stock_labs_page_has_nothing_about_cells_and_no_dead_link(stock_lab: Lab) -> None:
+    hints = "".join(hint for text in read_stage_texts(stock_lab).values() for _, hint in text.hints)
+    page = terminal.write_page(stock_lab, rendered(hints))
+    text = BeautifulSoup(page.read_bytes(), "html.parser").get_text()
+    assert not re.findall(r".*(?:\bcells?\b|Shift\+|notebook|Jupyter|debug\(|Start page).*", text)
+    assert text.count("Lab: ") == 1
+    assert ("A new file ends with" in text) == ("## Watch it" in text_of(stock_lab))
+
+    for file in page.parent.glob("*.html"):
+        document = BeautifulSoup(file.read_bytes(), "html.parser")
+        addresses = {str(link["href"]) for link in document.select("a[href]:not([href^=http])")}
+        pages = {other.name for other in page.parent.glob("*.html")}
+        assert addresses <= pages | {f"#{each['id']}" for each in document.select("[id]")}
+        for address in ("node-reference.html", "#Watch-it"):
+            is_linked = address.removesuffix("html") in text_of(stock_lab)
+            assert file != page or (address in addresses) == is_linked
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_first_check_begins_with_the_labs_subject_and_is_not_stuck_yet() -> None:
+    output = labkit("check", "mapreduce").output
+    assert output.startswith("Lab: MapReduce\n\nA text is too large") and "Stuck?" not in output
+    page = (kept_code.folder(COURSE.lab("mapreduce")) / terminal.PAGE).read_text("utf-8")
+    assert page.index("A text is too large") < page.index("Your task")
+
+
+@pytest.mark.parametrize("code", ["cluster = (", "%time Server", "# nothing"])
+def test_a_file_compiles_whatever_the_learner_wrote_under_watch_it(code, student: Student) -> None:
+    notebook = cells.read(student.lab.notebook)
+    notebook.cells += [new_markdown_cell("## Watch it"), new_code_cell(code)]
+    nbformat.write(notebook, student.lab.notebook)
+    terminal.create_source_file(student.lab, FILE)
+    compile(FILE.read_text("utf-8"), FILE, "exec")
