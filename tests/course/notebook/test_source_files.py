@@ -284,7 +284,7 @@ def test_a_stock_labs_page_has_nothing_about_cells_and_no_dead_link(stock_lab: L
     hints = "".join(hint for text in read_stage_texts(stock_lab).values() for _, hint in text.hints)
     page = terminal.write_page(stock_lab, rendered(hints))
     text = BeautifulSoup(page.read_bytes(), "html.parser").get_text()
-    assert not re.findall(r".*(?:\bcells?\b|Shift\+|notebook|Jupyter|debug\(|Start page).*", text)
+    assert not re.findall(r".*(?:\bcells?\b|Shift\+|notebook|Jupyter|debug\(|check\(|Start page).*", text)
     assert text.count("Lab: ") == 1
     assert ("A new file ends with" in text) == ("## Watch it" in text_of(stock_lab))
 
@@ -304,6 +304,7 @@ def test_the_first_check_begins_with_the_labs_subject_and_is_not_stuck_yet() -> 
     assert output.startswith("Lab: MapReduce\n\nA text is too large") and "Stuck?" not in output
     page = (kept_code.folder(COURSE.lab("mapreduce")) / terminal.PAGE).read_text("utf-8")
     assert page.index("A text is too large") < page.index("Your task")
+    assert 'href="when-a-check-fails.html"' in page and "assumes a notebook" not in page
 
 
 @pytest.mark.parametrize("code", ["cluster = (", "%time Server", "# nothing"])
