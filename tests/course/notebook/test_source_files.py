@@ -284,7 +284,9 @@ def test_a_stock_labs_page_has_nothing_about_cells_and_no_dead_link(stock_lab: L
     hints = "".join(hint for text in read_stage_texts(stock_lab).values() for _, hint in text.hints)
     page = terminal.write_page(stock_lab, rendered(hints))
     text = BeautifulSoup(page.read_bytes(), "html.parser").get_text()
-    assert not re.findall(r".*(?:\bcells?\b|Shift\+|notebook|Jupyter|debug\(|check\(|Start page).*", text)
+    assert not re.findall(
+        r".*(?:\bcells?\b|Shift\+|notebook|Jupyter|debug\(|check\(|Start page).*", text
+    )
     assert text.count("Lab: ") == 1
     assert ("A new file ends with" in text) == ("## Watch it" in text_of(stock_lab))
 
