@@ -36,10 +36,14 @@ def with_checksum(source: str) -> str:
 
 
 def is_unedited_copy(text: str) -> bool:
-    """Return whether a cell or a file ends with an unchanged result of `with_checksum`."""
+    """Return whether a cell or a file ends with an unchanged result of `with_checksum`.
+
+    A main block may follow it.
+    """
     _, _, copy = text.partition(_CHECKSUM_COMMENT)
     checksum, _, source = copy.partition("\n")
-    return checksum.strip() == _checksum(source)
+    cell = Cell.parse("", source)
+    return checksum.strip() == _checksum(cell.only(cell.outside_main_blocks))
 
 
 def _checksum(source: str) -> str:
@@ -50,8 +54,8 @@ def _checksum(source: str) -> str:
 class Starter:
     """The definitions in some handed-out code.
 
-    A statement is `in` the starter if it differs from one of them only in layout, comments and
-    docstrings. A copy from before the course reworded those is therefore still recognized.
+    A statement is `in` the starter if it differs from one of them only in layout, comments,
+    docstrings and parameter types. A copy from before the course changed those is still recognized.
     """
 
     def __init__(self, source: str):
