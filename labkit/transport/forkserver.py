@@ -1,7 +1,7 @@
-"""A fork server: it imports the nodes' modules once, and forks for each node to start it quickly.
+"""A fork server: it imports labkit once, and forks for each node to start it quickly.
 
-It reads one JSON line per node, with the arguments of `run` and a file for the node's output, and
-answers with the new process id. When its input closes, it exits together with all nodes.
+It prints an empty line when it is ready. Then it reads one JSON line per node, and answers with the
+new process id. When its input closes, it exits together with all nodes.
 """
 
 from __future__ import annotations
@@ -9,25 +9,31 @@ from __future__ import annotations
 import gc
 import importlib
 import json
+import linecache
 import os
+import pickle
 import signal
 import sys
 import threading
+import time
 import traceback
 from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from types import ModuleType
 from typing import Any, NoReturn
 
+from labkit.engine.data.kinds import RawEvent
+from labkit.engine.trace.trace_file import line_of
 from labkit.errors import LabkitError
-from labkit.node import Node
-from labkit.transport.loading import load
 from labkit.transport.runner import run
 
+MAX_RECORDED_BYTES = 10_000  # Of a longer message, the trace gets only the name of its class.
 
-def serve(modules: list[str]) -> None:
-    """Import these modules, and then fork a node for each line of the input."""
-    for module in modules:
-        with suppress(Exception):  # the node will fail too, and report the error in its own log
-            importlib.import_module(module)
+
+def serve(package: str) -> None:
+    """Import a package, and then fork a node for each line of the input."""
+    importlib.import_module(package)
     # Without this, the nodes would pause now and then while the collector scans all these modules.
     gc.collect()
     gc.freeze()
@@ -35,28 +41,39 @@ def serve(modules: list[str]) -> None:
 
     # Nobody writes to this pipe. It closes when this process ends, which tells the nodes to end.
     lifeline = os.pipe()
+    print(flush=True)
     for line in sys.stdin:
-        arguments, log = json.loads(line)
+        folder, arguments, is_traced = json.loads(line)
         pid = os.fork()
         if pid == 0:
-            _run_node(arguments, log, lifeline)
+            _run_node(Path(folder), arguments, is_traced, lifeline)
         print(pid, flush=True)
 
 
-def _run_node(arguments: dict[str, Any], log: str, lifeline: tuple[int, int]) -> NoReturn:
-    """Run a node in the forked process, with the lifeline as its input and `log` as its output."""
+def _run_node(
+    folder: Path, arguments: dict[str, Any], is_traced: bool, lifeline: tuple[int, int]
+) -> NoReturn:
+    """Run a node in the forked process, with the lifeline as its input and its files in `folder`."""
+    id = arguments["id"]
     status = 1
     try:
         os.setsid()  # Ctrl-C is meant for the program that started the nodes
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         read_end, write_end = lifeline
-        output = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+        output = os.open(folder / f"{id}.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         os.dup2(read_end, 0)
         os.dup2(output, 1)
         os.dup2(output, 2)
         os.close(write_end)
         threading.Thread(target=_exit_when_input_ends, daemon=True).start()
-        status = run(load(arguments.pop("program"), Node), **arguments)
+        event_file = os.open(folder / "events", os.O_WRONLY | os.O_APPEND)
+        status = run(
+            _load_programs(folder / "programs")[id],
+            **arguments,
+            data=folder / f"{id}.disk",
+            record=partial(_append_event, event_file) if is_traced else None,
+            status_file=folder / f"{id}.status",
+        )
     except LabkitError as error:
         print(error)
     except Exception:
@@ -66,6 +83,27 @@ def _run_node(arguments: dict[str, Any], log: str, lifeline: tuple[int, int]) ->
             sys.stdout.flush()
             sys.stderr.flush()
         os._exit(status)
+
+
+def _load_programs(file: Path) -> Any:
+    """Return the nodes' classes by id, and restore what they need of their notebook or script."""
+    sys.modules["__main__"] = main = ModuleType("__main__")
+    programs, data_classes, cell_sources = pickle.loads(file.read_bytes())
+    vars(main).update(data_classes)  # A disk and a message name their values' classes.
+    linecache.cache.update(cell_sources)  # for tracebacks
+    return programs
+
+
+def _append_event(file: int, event: RawEvent) -> None:
+    """Write an event with the time of a clock that all processes share, and a relative `due`."""
+    own_time, kind, node, peer, id, due, data = event
+    if kind in ("start", "crash"):  # The cluster records those itself.
+        return
+    values = (time.monotonic(), kind, node, peer, id, None if due is None else due - own_time)
+    line = line_of((*values, data))
+    if kind == "send" and len(line) > MAX_RECORDED_BYTES:
+        line = line_of((*values, {"$": type(data).__name__}))
+    os.write(file, line.encode())  # One write, so that the lines of two nodes do not mix.
 
 
 def _exit_when_input_ends() -> None:
@@ -79,4 +117,4 @@ def _exit_when_input_ends() -> None:
 
 
 if __name__ == "__main__":
-    serve(sys.argv[1:])
+    serve(sys.argv[1])

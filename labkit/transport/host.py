@@ -95,6 +95,10 @@ class RealTime:
         if self._on_halt is not None and not self._on_halt.done():
             self._on_halt.set_result(None)
 
+    def skip_to(self, time: float) -> None:
+        """Set the halted clock forward. What was due meanwhile happens in the next turn."""
+        self._halted_at = max(self.now, time)
+
     async def run(self, to: float, until: Callable[[], object] | None = None) -> None:
         """Run the clock up to the time `to`, or until `until()` is true, and then halt it."""
         self.go()
@@ -200,7 +204,7 @@ class Host:
         self.transmit = transmit
         self.process: Process | None = None
         self.boots = 0
-        self.crash_report = ""  # what was printed about the latest error
+        self.traceback = ""  # of the latest error
         self.clock = Clock()
         self.disk = store or Store()
         self._random = random.Random() if seed is None else random.Random(f"{seed}/{id}")
@@ -338,8 +342,8 @@ class Host:
             self.record((self.now, "disk", self.id, None, None, None, abbreviate(changed)))
 
     def failed(self, process: ProcessHandle, error: BaseException) -> None:
-        self.crash_report = f"{self.id} crashed at {self.now:.3f} s:\n{process.traceback}"
-        print(self.crash_report, file=sys.stderr, flush=True)
+        self.traceback = process.traceback
+        print(f"{self.id} crashed at {self.now:.3f} s:\n{self.traceback}", file=sys.stderr, flush=True)
         self._record_crash("error")
         self._on_failure(error)
 
@@ -350,8 +354,8 @@ class Host:
 
     def _on_turn_failed(self, error: BaseException) -> None:
         """Stop a node whose turn did not end, because of an endless loop or an interrupt."""
-        self.crash_report = f"{self.id} was stopped: {type(error).__name__}: {error}"
-        print(self.crash_report, file=sys.stderr, flush=True)
+        self.traceback = f"{type(error).__name__}: {error}"
+        print(f"{self.id} was stopped: {self.traceback}", file=sys.stderr, flush=True)
         self.stop("error")
         self.time.loop.heap.clear()
         self.time.go()

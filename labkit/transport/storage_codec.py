@@ -122,15 +122,19 @@ def _module_and_name(kind: type) -> tuple[str, str]:
     return kind.__module__, kind.__qualname__
 
 
+def is_data_class(value: Any) -> bool:
+    """Return whether this is an enum or a record class, such as that of a message."""
+    return isinstance(value, type) and (
+        issubclass(value, enum.Enum) or records.field_names(value) is not None
+    )
+
+
 def declared_class(module: str, name: str) -> Any:
     """Return an enum or a record class of a loaded module, or raise LabkitError."""
     value: Any = sys.modules.get(module)
     for attribute in name.split("."):
         value = getattr(value, attribute, None)
-    is_data_class = isinstance(value, type) and (
-        issubclass(value, enum.Enum) or records.field_names(value) is not None
-    )
-    if not is_data_class:
+    if not is_data_class(value):
         raise LabkitError(
             f"the data holds a {name}, which {module} does not declare at its top level"
         )

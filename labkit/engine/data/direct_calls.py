@@ -19,6 +19,7 @@ _PASSING_MODULES = (
     "labkit.explore.scenarios.",
     "labkit.protocols.",
     "labkit.transport.cluster",
+    "labkit.transport.processes",
 )
 _POSITIVE_ASSERTION = re.compile(r"\s*assert\b(?!\s+not\b)")
 
