@@ -343,7 +343,9 @@ class Host:
 
     def failed(self, process: ProcessHandle, error: BaseException) -> None:
         self.traceback = process.traceback
-        print(f"{self.id} crashed at {self.now:.3f} s:\n{self.traceback}", file=sys.stderr, flush=True)
+        print(
+            f"{self.id} crashed at {self.now:.3f} s:\n{self.traceback}", file=sys.stderr, flush=True
+        )
         self._record_crash("error")
         self._on_failure(error)
 

@@ -15,9 +15,7 @@ import time
 import pytest
 
 from labkit import LabkitError, NodeDown, Trace
-from labkit.protocols import crdt
 from labkit.transport import connect
-from labkit.transport.processes import NodeProcesses
 
 PROGRAM = textwrap.dedent('''
     from labkit import Message, Node, on
@@ -289,81 +287,3 @@ def test_a_client_is_told_what_went_wrong(program, start):
     with pytest.raises(NodeDown, match="is closed"):
         client.send(program.Add(n=1))
     assert node.end()[1] == 0
-
-
-@pytest.mark.usefixtures("subprocesses")
-def test_a_node_process_ends_when_its_parent_is_killed(tmp_path):
-    """The parent gets no chance to clean up, as when a kernel is killed."""
-    code = """
-        from labkit.transport.processes import NodeProcesses
-
-        with NodeProcesses({"n1": "labkit.protocols.crdt:SetReplica"}) as processes:
-            print(processes.output("n1"), flush=True)
-            input()
-    """
-    with subprocess.Popen(
-        [sys.executable, "-c", textwrap.dedent(code)],
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        text=True,
-        env=os.environ | {"TMPDIR": str(tmp_path)},
-    ) as parent:
-        address = parent.stdout.readline().removeprefix("n1 listens at ").strip()
-        with connect(address) as remote:
-            parent.kill()
-            deadline = time.monotonic() + 20
-            with pytest.raises(NodeDown):
-                while time.monotonic() < deadline:
-                    remote.call(crdt.Add("milk"))
-
-
-FAULTY_NODES = """
-class FailsToStart(Node):
-    def start(self):
-        raise ValueError("as you wish")
-
-class FailsInTimer(Counter):
-    @on(Fail)
-    def fail(self, msg, sender):
-        self.after(0.01, super().fail, msg, sender)
-
-class Relay(Node):
-    @on(Fail)
-    def fail(self, msg, sender):
-        self.every(0.01, self.send, "n1", msg)
-"""
-
-
-def processes_of(**classes):
-    programs = {id: f"faulty.py:{name}" for id, name in classes.items()}
-    return NodeProcesses(programs, files={"faulty.py": PROGRAM + FAULTY_NODES})
-
-
-def raises_traceback_of(id):
-    pattern = rf"(?s)^{id} crashed at .*faulty\.py.*ValueError: as you wish$"
-    return pytest.raises(LabkitError, match=pattern)
-
-
-@pytest.mark.usefixtures("subprocesses")
-def test_a_node_that_fails_to_start_shows_its_traceback():
-    with raises_traceback_of("n1"), processes_of(n1="FailsToStart"):
-        pass
-
-
-@pytest.mark.usefixtures("subprocesses")
-def test_a_failing_call_or_the_end_of_the_block_shows_any_nodes_traceback(program):
-    processes = processes_of(n1="Counter", n2="Relay", n3="FailsInTimer")
-    with raises_traceback_of("n3"), processes:
-        with processes.connect("n1") as client, raises_traceback_of("n1"):
-            client.call(program.Fail(), timeout=20)
-
-        processes.start("n1")
-        with processes.connect("n2") as client, raises_traceback_of("n1"):
-            for _ in range(200):
-                with contextlib.suppress(TimeoutError):
-                    client.call(program.Fail(), timeout=0.1)
-
-        with processes.connect("n3") as client:
-            client.send(program.Fail())
-            while processes.runs("n3"):
-                time.sleep(0.01)

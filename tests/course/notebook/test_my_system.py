@@ -144,8 +144,9 @@ def test_as_processes_a_store_and_its_raft_may_both_have_a_vote(raft, copy: Cour
     mine = MySystem("replicated-store", Raft=raft)
     put, servers = mine.classes("Put", "SERVERS")
     nodes = dict.fromkeys(servers, "Server") | {"clerk": "Clerk"}
-    with mine.processes(nodes) as computers, computers.connect("clerk") as ann:
-        assert ann.call(put("list", "milk"), timeout=60).answer == "milk"
+    with mine.processes(nodes) as cluster:
+        reply = cluster.client("ann").call("clerk", put("list", "milk"), timeout=60)
+    assert reply.answer == "milk"
 
 
 @pytest.mark.usefixtures("subprocesses")

@@ -1,4 +1,4 @@
-"""`Processes` and `save_program` take a node's code from the cells that have run."""
+"""`Processes` and `save_program` take a node's code from a notebook."""
 
 import runpy
 
@@ -20,12 +20,10 @@ class Counter(Node):
         return Visit(self.disk["count"])
 """
 VISITS = """
-with Processes({"n1": Counter}) as computers:
+with Processes(Counter, size=1) as cluster:
     for _ in range(2):
-        with computers.connect("n1") as ann:
-            reply = ann.call(Visit(), timeout=60)
-        computers.kill("n1")
-        computers.start("n1")
+        reply = cluster.client("ann").call("n1", Visit(), timeout=60)
+        cluster.restart("n1")
 reply.count
 """
 
