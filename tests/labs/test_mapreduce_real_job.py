@@ -39,10 +39,10 @@ def run_cells(coordinator: str, jobs: list[str]) -> None:
 
 
 @pytest.mark.usefixtures("subprocesses")
-@pytest.mark.parametrize("program", [SUITE.solution, *(each.source for each in SUITE.correct)])
-def test_every_correct_coordinator_finishes_both_jobs(program, capsys, monkeypatch):
+@pytest.mark.parametrize("name", SUITE.correct)
+def test_every_correct_coordinator_finishes_both_jobs(name, capsys, monkeypatch):
     monkeypatch.setattr(real_job, "STALL_LIMIT", 120.0)  # for a busy computer
-    run_cells(program, list(map(solved, JOBS)))
+    run_cells(SUITE.correct[name], list(map(solved, JOBS)))
     output = capsys.readouterr().out
     assert output.count(SUCCESS) == 2 and output.count("kill -9") == 4, output
     assert re.search(r"^self \d+$", output, re.MULTILINE) and "'threading.py'" in output

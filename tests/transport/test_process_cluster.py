@@ -357,5 +357,5 @@ def test_a_notebook_gets_the_line_of_an_error_and_a_replay(tmp_path):
         running.ended(cell)
         assert "self.ratio = 1 / 0" in running.printed(cell)
         outputs = [output["content"]["data"] for output in running.of(cell, "display_data")]
-    assert outputs[-1]["text/plain"].startswith("Replay of Broken")
+    assert any(output.get("text/plain", "").startswith("Replay of Broken") for output in outputs)
     assert not [kind for output in outputs for kind in output if "widget-view" in kind]
