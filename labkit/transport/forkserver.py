@@ -53,7 +53,7 @@ def serve(package: str) -> None:
 def _run_node(
     folder: Path, arguments: dict[str, Any], is_traced: bool, lifeline: tuple[int, int]
 ) -> NoReturn:
-    """Run a node in the forked process, with the lifeline as its input and its files in `folder`."""
+    """Run a node in the forked process, with the lifeline as its input and a log as output."""
     id = arguments["id"]
     status = 1
     try:

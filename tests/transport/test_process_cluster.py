@@ -281,7 +281,7 @@ def script(folder, ending, *arguments):
         text=True,
         env=os.environ | {"TMPDIR": str(folder)},
         # A test that runs in the background inherits a SIGINT that is ignored.
-        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.default_int_handler),  # noqa: PLW1509
+        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.default_int_handler),
     ) as process:
         try:
             yield process
