@@ -117,7 +117,10 @@ def _worker_class(lab, job, chunks, folder):
 
     It writes the output of each reduce task to a file in `folder`, and reports the number of keys.
     """
-    mapped, reduced, missing = lab.Mapped, lab.Reduced, lab.Missing
+    # The class is copied to other processes, where `lab` may lack these names.
+    mapped = lab.Mapped
+    reduced = lab.Reduced
+    missing = lab.Missing
 
     class Worker(Node):
         def start(self):
