@@ -176,6 +176,8 @@ def test_what_real_processes_cannot_do_is_refused():
             with pytest.raises(LabkitError, match=reason):
                 action()
         assert not cluster.faults and pid_of(cluster, "n1")
+    with pytest.raises(LabkitError, match="is closed"):
+        pid_of(cluster, "n1")
 
 
 @pytest.mark.parametrize("host", ["Windows", "browser"])
