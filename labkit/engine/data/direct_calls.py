@@ -20,6 +20,7 @@ _PASSING_MODULES = (
     "labkit.explore.scenarios.",
     "labkit.protocols.",
     "labkit.transport.cluster",
+    "labkit.transport.processes",
 )
 # These run code while something else is waiting for it to end.
 _RUNNERS = re.compile(r"(_frozen_)?importlib|(asyncio|multiprocessing|threading|unittest)\b")
