@@ -184,6 +184,24 @@ def test_a_program_can_define_its_own_caption_templates():
     assert "n1: the game is over. n1's timer “note” expires." in sentences(played(Noting))
 
 
+def test_the_caption_of_a_wakeup_names_the_message_that_it_sends():
+    class Sleeper(Node):
+        async def start(self):
+            self.rounds = 0
+            if self.id == "n1":
+                await self.sleep(0.1)
+                self.rounds += 1
+                self.broadcast(Ping(n=1))
+
+        @on(Ping)
+        def ignore(self, msg, sender):
+            pass
+
+    cluster = Cluster(Sleeper, size=3)
+    cluster.run(1.0)
+    assert "n1 sends Ping 1 to n2 and n3." in " ".join(sentences(cluster))
+
+
 def test_a_learners_raft_gets_the_captions_of_the_reference_raft():
     cluster = Cluster(election.Raft, size=5, seed=5)
     cluster.run(0.6)
