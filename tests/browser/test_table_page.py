@@ -64,6 +64,7 @@ def test_what_another_node_lacks_or_has_in_another_order_is_marked(page: Page):
         ([[1, 2, 3], [1, 3, 2]], [["2", "3"], ["3", "2"]]),
         ([[7, 7], [7]], [["7"], []]),
         ([[1, 2, 3], []], [["1", "2", "3"], []]),
+        ([[1, 2, 3], [4, 5, 6]], [["1", "2", "3"], ["4", "5", "6"]]),
         ([{"x": 1, "y": 2}, {"y": 2, "x": 3}], [["x: 1"], ["x: 3"]]),
         ([{"x": {"a": 1, "b": 2}, "y": 2}, {"y": 2, "x": {"b": 2, "a": 1}}], [[], []]),
         # These nodes divide the keys among them, and only the copies of "a" disagree.

@@ -8,7 +8,7 @@ import { repr } from "../base/words.js";
  * @typedef {{text: string, id: string, key: string}} Item
  */
 
-/** A shorter collection is often one value, such as a ballot, and its marks cannot be too many. */
+/** A smaller dict is often one value, such as a ballot, and its marks cannot be too many. */
 const MIN_OWN_ITEMS = 3;
 const KEY_ORDER = new Intl.Collator("en", { numeric: true });
 /** @type {WeakMap<object, Item[]>} All values are compared again if any one of them changes. */
@@ -30,7 +30,7 @@ export function compare(values) {
 
   // In a hash table, nearly every item is missing somewhere. Only two versions of one are news.
   const filledCount = lists.filter((items) => items.length).length;
-  const haveOwnItems = values.every((value) => typeof value === "object") &&
+  const haveOwnItems = values.every(isDict) &&
     lists.filter((items) => items.length >= MIN_OWN_ITEMS).length > 1 &&
     [...itemsByKey.values()].every((items) => items.length < filledCount);
 
@@ -40,6 +40,11 @@ export function compare(values) {
     return !isShared(item) || misplacedIds.has(item.id);
   };
   return lists.map((items) => items.map((item) => ({ text: item.text, differs: differs(item) })));
+}
+
+/** @param {Value} value */
+function isDict(value) {
+  return value !== null && typeof value === "object" && !Array.isArray(value) && !value.$;
 }
 
 /**
