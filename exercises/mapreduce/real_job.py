@@ -94,7 +94,10 @@ def _own_traceback(error):
 def _map_file(job, file):
     """Return the values of each key in the map output of one file."""
     values = {}
-    for key, value in job.map(file.name, file.read_text("utf-8", "replace")) or ():
+    for pair in job.map(file.name, file.read_text("utf-8", "replace")) or ():
+        if not isinstance(pair, tuple | list) or len(pair) != 2:
+            raise TypeError(f"map must return pairs of a key and a value, and not {pair!r:.60}")
+        key, value = pair
         values.setdefault(key, []).append(value)
     return values
 

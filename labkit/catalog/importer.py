@@ -18,7 +18,16 @@ from importlib.util import module_from_spec
 from pathlib import Path
 from types import ModuleType
 
-from labkit.catalog.course import FILE, SOLUTIONS, Course, CourseError, Lab, Unit, read_course
+from labkit.catalog.course import (
+    FILE,
+    MY_CODE,
+    SOLUTIONS,
+    Course,
+    CourseError,
+    Lab,
+    Unit,
+    read_course,
+)
 from labkit.engine.data.course_modules import COURSE_PACKAGES, ROOT_ATTRIBUTE
 
 # The environment variable that names the current course. Child processes inherit it.
@@ -54,7 +63,7 @@ def find_course() -> Course | None:
     """Return the current course, or None if there is none.
 
     This is the course named by `LABKIT_COURSE`, or else the nearest one that contains the working
-    directory or the notebook.
+    directory, the notebook, or the learner's script.
 
     Raises:
         CourseError: The course's `course.toml` is invalid.
@@ -122,6 +131,10 @@ def _find_root() -> Path | None:
     notebook = Path(os.environ.get("JPY_SESSION_NAME", ""))
     if notebook.is_absolute():
         start_folders.append(notebook.parent)
+    # A learner may run their script from anywhere. Another script may merely lie in a clone.
+    script = Path(getattr(sys.modules.get("__main__"), "__file__", None) or "")
+    if script.parent.name == MY_CODE:
+        start_folders.append(script.absolute().parent)
 
     for start_folder in start_folders:
         for folder in (start_folder, *start_folder.parents):

@@ -82,9 +82,10 @@ def test_the_starter_is_stopped_and_told_why(capsys, monkeypatch):
         (JOBS[0], "write WordCount.map"),
         (JOBS[1].replace("return []", "return [(name, 1)]"), "write InvertedIndex.reduce"),
         (JOBS[0].replace("return []", "return 1 / 0"), "ZeroDivisionError"),
+        (JOBS[0].replace("return []", "return text.split()"), "map must return pairs"),
         (solved(JOBS[0]), "coord crashed"),
     ],
-    ids=["no map", "no reduce", "an error in map", "an error in the coordinator"],
+    ids=["no map", "no reduce", "an error in map", "no pairs", "an error in the coordinator"],
 )
 def test_a_mistake_is_printed_and_not_raised(job, advice, capsys):
     run_cells(PAGE["solution"].replace("self._job = msg", "self._job = msg.nothing"), [job])

@@ -316,3 +316,21 @@ def test_a_file_compiles_whatever_the_learner_wrote_under_watch_it(code, student
     nbformat.write(notebook, student.lab.notebook)
     terminal.create_source_file(student.lab, FILE)
     compile(FILE.read_text("utf-8"), FILE, "exec")
+
+
+def test_the_pages_commands_work_in_the_folder_of_the_check(student, monkeypatch) -> None:
+    root = student.lab.root
+    monkeypatch.chdir(root.parent)
+    monkeypatch.setenv("PATH", "")
+    page = terminal.write_page(student.lab, "").read_text("utf-8")
+    assert f" {root.name}/my-code/first.py</code>" in page
+    assert f"{Path(sys.executable).with_name('labkit')} check first --submit" in page
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_a_script_in_my_code_finds_its_course_from_any_folder(student, monkeypatch) -> None:
+    script = student.lab.root / "my-code" / "jobs.py"
+    script.parent.mkdir(exist_ok=True)
+    script.write_text("import labkit.course\nimport exercises.first")
+    monkeypatch.delenv("LABKIT_COURSE", raising=False)
+    subprocess.run([sys.executable, script], cwd=script.anchor, check=True)
