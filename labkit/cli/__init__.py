@@ -39,7 +39,6 @@ FOR_AUTHORS: Commands = {
 }
 FOR_DEVELOPERS: Commands = {
     "explore": ("labkit.cli.explore:explore", "Search for a run that violates a property."),
-    "trace": ("labkit.cli.trace:trace", "Inspect a recorded run, or export it as an HTML page."),
     "history": ("labkit.cli.history:command", "Check a history: linearizable, serializable, ..."),
     "node": ("labkit.cli.transport:node", "Run one node in its own process, on a real network."),
     "call": ("labkit.cli.transport:call", "Send a request to such a node, and print the reply."),

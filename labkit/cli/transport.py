@@ -52,12 +52,6 @@ INTERRUPTED = 130
 )
 @click.option("--data", type=FOLDER, help="Keep the node's disk in this directory.")
 @click.option("--tls", type=FOLDER, help="Use TLS, with the certificates in this directory.")
-@click.option("--trace", type=FILE, help="Write the trace to this file, for labkit.Trace.open.")
-@click.option(
-    "--seed",
-    type=int,
-    help="The seed of the node's random numbers. Default: a new seed for every run.",
-)
 def node(
     program: str,
     id: str,

@@ -109,19 +109,14 @@ _NOTE = '<div class="more">{{ text }}</div>'
 _DETAILS = "<details><summary>{{ summary }}</summary>{{ content }}</details>"
 
 
-def recent(trace: Trace, time: float | None = None) -> dict[str, Any]:
-    """Return a trace document that ends at a virtual time, by default at the end of the run.
+def recent(trace: Trace) -> dict[str, Any]:
+    """Return a trace document for the end of the run.
 
     In a long run, all but the last `RECENT_EVENTS` events are replaced by a few that recreate the
     state before them.
     """
-    if time is None:
-        time = trace.now
-        stop = len(trace)
-    else:
-        last_event = trace.at(time).event
-        stop = 0 if last_event is None else last_event.seq + 1
-    document = trace.header() | {"now": time}
+    stop = len(trace)
+    document = trace.header()
     if stop <= RECENT_EVENTS:
         return document | {"events": trace.columns(0, stop)}
 
@@ -250,9 +245,9 @@ def _node_text(node: Node) -> str:
 
 
 @text.register
-def trace_text(trace: Trace, at: float | None = None) -> str:
-    """Summarize a trace, with the state of every node at its end or at the virtual time `at`."""
-    scene = moment(recent(trace, at))
+def _trace_text(trace: Trace) -> str:
+    """Summarize a trace, with the state of every node at its end."""
+    scene = moment(recent(trace))
     marks = [f"  marked at {mark['time']:.3f} s: {mark['label']}" for mark in trace.marks]
     lines = [repr(trace), f"  {_tally(trace)}", *marks, scene.sentence(), _text_table(scene)]
     return "\n".join(lines)

@@ -5,7 +5,6 @@ from typing import Any
 
 import pytest
 
-from labkit import LabkitError
 from labkit.catalog import cells
 from labkit.check import Past
 from labkit.course.notebook.steps import check_step, find_step
@@ -122,8 +121,7 @@ def test_a_counterexample_under_load_keeps_the_latencies_of_its_links() -> None:
 @pytest.mark.timeout(120)
 def test_the_saved_answer_gossips_in_maelstroms_protocol(tmp_path: Path) -> None:
     file = tmp_path / "replica.py"
-    code = f"from labkit.course import save_program\nsave_program({str(file)!r}, Replica)"
-    run_cells(COURSE.lab("gossip").solved, "given", "solution", then=code)
+    file.write_text("\n\n".join(cells.read_sources(COURSE.lab("gossip").solved)), "utf-8")
     program = f"{file}:Replica"
     with Served(name=program) as n1, Served(name=program, node_id="n2") as n2:
         n1.init("n2").read()
@@ -131,15 +129,6 @@ def test_the_saved_answer_gossips_in_maelstroms_protocol(tmp_path: Path) -> None
         assert n1.ask("add", element=7, peer=n2) == {"type": "add_ok"}
         while n2.ask("read", peer=n1)["value"] != [7]:
             assert n1.ask("read", peer=n2) == {"type": "read_ok", "value": [7]}
-
-
-def test_saving_a_class_that_no_cell_defines_is_refused(tmp_path: Path) -> None:
-    code = (
-        f"from labkit.course import save_program\nsave_program({str(tmp_path / 'node.py')!r}, int)"
-    )
-    with pytest.raises(LabkitError, match="not a class that a cell defines"):
-        run_cells(UNIT.solved, then=code)
-    assert not list(tmp_path.iterdir())
 
 
 @pytest.mark.usefixtures("slow")

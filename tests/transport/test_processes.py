@@ -14,7 +14,7 @@ import time
 
 import pytest
 
-from labkit import LabkitError, NodeDown, Trace
+from labkit import LabkitError, NodeDown
 from labkit.transport import connect
 
 PROGRAM = textwrap.dedent('''
@@ -137,7 +137,7 @@ def labkit(folder, *arguments):
 
 
 def test_a_client_calls_nodes_in_two_processes(program, start, tmp_path):
-    one = start("n1", "--listen", "127.0.0.1:0", "--trace", "n1.jsonl")
+    one = start("n1", "--listen", "127.0.0.1:0")
     two = start("n2", "--listen", "127.0.0.1:0", "--peer", f"n1={one.address}")
     with connect(two.address, id="c1") as client:
         assert client.node == "n2" and "connected to n2" in repr(client)
@@ -154,14 +154,6 @@ def test_a_client_calls_nodes_in_two_processes(program, start, tmp_path):
     err, status = one.end(signal.SIGINT)
     assert status == 0 and "starts at 0" in one.line() and "Traceback" not in err
     assert two.end()[1] == 0
-    trace = Trace.open(tmp_path / "n1.jsonl")
-    kinds = [event.kind for event in trace]
-    assert (
-        kinds[0] == "start"
-        and kinds[-1] == "crash"
-        and "deliver" in kinds
-        and trace.now == trace[-1].time > 0
-    )
 
 
 def test_addresses_can_come_from_a_cluster_file(program, start, tmp_path):

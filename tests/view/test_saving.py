@@ -6,7 +6,6 @@ import pytest
 
 from labkit import Cluster, LabkitError, Node
 from labkit.check import History
-from labkit.course import save_program
 from labkit.view import Replay
 
 SVG = {".svg": b"<svg", ".SVG": b"<svg"}
@@ -24,7 +23,6 @@ def test_a_file_has_the_format_of_its_suffix_or_is_refused(tmp_path: Path) -> No
         "replay": (Replay(cluster).save, SVG | PAGE),
         "picture": (Replay(cluster).first_frame().save, SVG),
         "history": (History([], initial=0).save, JSON | GZIP),
-        "program": (save_program, {}),
     }
     for name, (save, beginnings) in savers.items():
         for suffix in SUFFIXES:

@@ -68,9 +68,6 @@ def read(path: str | Path) -> Trace:
         raise LabkitError(f"{path} cannot be read as a trace: {error.strerror}") from None
     except (ValueError, LabkitError) as error:
         raise LabkitError(f"{path}, line {line_number}: {error}") from None
-
-    # If the file was written during the run, its header does not have the final time.
-    trace.now = max(trace.now, last_time)
     return trace
 
 

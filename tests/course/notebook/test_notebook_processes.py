@@ -1,6 +1,4 @@
-"""`Processes` and `save_program` take a node's code from a notebook."""
-
-import runpy
+"""`Processes` takes a node's code from a notebook."""
 
 import pytest
 
@@ -8,7 +6,7 @@ from tests.harness.courses import notebook
 
 CELL = """
 from labkit import Message, Node, on
-from labkit.course import Processes, save_program
+from labkit.course import Processes
 
 class Visit(Message):
     count: int = 0
@@ -29,10 +27,7 @@ reply.count
 
 
 @pytest.mark.usefixtures("subprocesses")
-def test_a_notebooks_class_runs_as_a_process_and_from_a_file(tmp_path) -> None:
-    file = str(tmp_path / "counter.py")
+def test_a_notebooks_class_runs_as_a_process() -> None:
     with notebook() as session:
         session.run(CELL)
         assert session.run(VISITS) == 2
-        session.run(f"save_program({file!r}, Counter)")
-    assert {"Counter", "Visit"} <= runpy.run_path(file).keys()
