@@ -238,7 +238,8 @@ class _Progress:
             if event.kind != "send":
                 continue
             if event.node == COORDINATOR and event.peer == CLIENT:
-                self.result = event.data
+                if "counts" in event.data:  # The checks ignore any other message to the client.
+                    self.result = event.data
             elif event.node == COORDINATOR:
                 self._unanswered[event.peer] = event.data.get("task")
             elif event.node in WORKERS and event.peer == COORDINATOR:

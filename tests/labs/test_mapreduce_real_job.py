@@ -53,12 +53,31 @@ def test_the_jobs_run_beside_a_source_file_whose_messages_have_subclasses(tmp_pa
     program = SUITE.solution.replace("Map(task)", "Attempt(task, 1)")
     parts = [given_source(LAB), "class Attempt(Map):\n    number: int", program]
     (tmp_path / "mapreduce.py").write_text("\n\n".join(parts))
-    jobs = ["from mapreduce import Coordinator", *map(solved, JOBS)]
+    patience = "from exercises.mapreduce import real_job\nreal_job.STALL_LIMIT = 120.0"
+    jobs = ["import labkit.course", patience, "from mapreduce import Coordinator"]
+    jobs += map(solved, JOBS)
     (tmp_path / "jobs.py").write_text("\n\n".join(jobs))
     ran = subprocess.run(
         [sys.executable, tmp_path / "jobs.py"], cwd=COURSE.root, capture_output=True, text=True
     )
     assert ran.stdout.count(SUCCESS) == 2, ran.stdout + ran.stderr
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_a_coordinator_may_tell_the_client_to_wait(capsys, monkeypatch):
+    monkeypatch.setattr(real_job, "STALL_LIMIT", 120.0)
+    polite = textwrap.dedent("""
+        class Wait(Message):
+            pass
+
+        class Coordinator(Coordinator):
+            @on(Run)
+            def run(self, msg, sender):
+                self.send(sender, Wait())
+                return super().run(msg, sender)
+    """)
+    run_cells(f"{SUITE.solution}\n{polite}", [solved(JOBS[0])])
+    assert SUCCESS in capsys.readouterr().out
 
 
 @pytest.mark.usefixtures("subprocesses")
@@ -124,13 +143,15 @@ def test_nothing_in_the_section_is_judged_or_counts_as_an_answer(monkeypatch):
         return [{"cells": code, "metadata": {}}, file]
 
     programs = [saved_program(LAB, ["Coordinator"], each) for each in saved(answer, *jobs)]
+    unfinished_jobs = [job.replace("return []", "return [(") for job in JOBS]
+    programs.append(saved_program(LAB, ["Coordinator"], saved(answer, *unfinished_jobs)[0]))
     with notebook() as session:
         for cell in (PAGE["given"], answer, *jobs):
             session.run(cell)
         programs.append(executed_program(LAB, ["Coordinator"], session.run("globals()")))
     for program in programs:
         assert "\n".join(program.own).split() == answer.split()
-        assert not program.notes
+        assert not program.notes and not program.compile_errors
 
     blank = BlankAssignment(COURSE, LAB.name)
     for untouched in saved(PAGE["solution"], *jobs):
