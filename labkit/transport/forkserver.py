@@ -1,7 +1,7 @@
 """A fork server: it imports labkit once, and forks for each node to start it quickly.
 
 It prints an empty line when it is ready. Then it reads one JSON line per node, and answers with the
-new process id. When its input closes, it exits together with all nodes.
+new process id. When its input closes, it kills its process group: itself and all nodes.
 """
 
 from __future__ import annotations
@@ -14,7 +14,6 @@ import os
 import pickle
 import signal
 import sys
-import threading
 import time
 import traceback
 from contextlib import suppress
@@ -39,33 +38,28 @@ def serve(package: str) -> None:
     gc.freeze()
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # so that ended nodes do not become zombies
 
-    # Nobody writes to this pipe. It closes when this process ends, which tells the nodes to end.
-    lifeline = os.pipe()
-    print(flush=True)
-    for line in sys.stdin:
-        folder, arguments, is_traced = json.loads(line)
-        pid = os.fork()
-        if pid == 0:
-            _run_node(Path(folder), arguments, is_traced, lifeline)
-        print(pid, flush=True)
+    try:
+        print(flush=True)
+        for line in sys.stdin:
+            folder, arguments, is_traced = json.loads(line)
+            pid = os.fork()
+            if pid == 0:
+                _run_node(Path(folder), arguments, is_traced)
+            print(pid, flush=True)
+    finally:
+        os.killpg(os.getpid(), signal.SIGKILL)  # A node may be too busy to end by itself.
 
 
-def _run_node(
-    folder: Path, arguments: dict[str, Any], is_traced: bool, lifeline: tuple[int, int]
-) -> NoReturn:
-    """Run a node in the forked process, with the lifeline as its input and a log as output."""
+def _run_node(folder: Path, arguments: dict[str, Any], is_traced: bool) -> NoReturn:
+    """Run a node in the forked process, with no input and a log as output."""
     id = arguments["id"]
     status = 1
     try:
-        os.setsid()  # Ctrl-C is meant for the program that started the nodes
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-        read_end, write_end = lifeline
         output = os.open(folder / f"{id}.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
-        os.dup2(read_end, 0)
+        os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         os.dup2(output, 1)
         os.dup2(output, 2)
-        os.close(write_end)
-        threading.Thread(target=_exit_when_input_ends, daemon=True).start()
         event_file = os.open(folder / "events", os.O_WRONLY | os.O_APPEND)
         status = run(
             _load_programs(folder / "programs")[id],
@@ -104,16 +98,6 @@ def _append_event(file: int, event: RawEvent) -> None:
     if kind == "send" and len(line) > MAX_RECORDED_BYTES:
         line = line_of((*values, {"$": type(data).__name__}))
     os.write(file, line.encode())  # One write, so that the lines of two nodes do not mix.
-
-
-def _exit_when_input_ends() -> None:
-    """Exit when the fork server does. This runs in a thread, since the node may be busy.
-
-    Exiting abruptly is safe, because everything that the node has synced is already written.
-    """
-    while os.read(0, 1):
-        pass
-    os._exit(0)
 
 
 if __name__ == "__main__":

@@ -199,6 +199,13 @@ def test_a_kill_from_outside_is_a_crash():
         assert pid_of(cluster, "n1")
 
 
+def test_no_node_outlives_the_block_if_the_fork_server_was_killed():
+    with Processes(Counter, size=1) as cluster:
+        pid = pid_of(cluster, "n1")
+        os.kill(os.getpgid(pid), signal.SIGKILL)
+    wait_until(lambda: not exists(pid))
+
+
 # --- Errors
 
 
@@ -251,6 +258,9 @@ class Ask(Message):
     pid: int = 0
     visits: int = 0
 
+class Compute(Message):
+    pass
+
 @dataclasses.dataclass
 class Visit:
     by: str
@@ -260,6 +270,10 @@ class Server(Node):
     def ask(self, msg, sender):
         self.disk["visits"] = [*self.disk.get("visits", []), Visit(sender)]
         return Ask(os.getpid(), len(self.disk["visits"]))
+
+    @on(Compute)
+    def compute(self, msg, sender):
+        sum(range(os.mkdir("computing") or 10**15))  # No other thread runs meanwhile.
 
 with Processes(Server, size=2) as cluster:
     ann = cluster.client("ann")
@@ -282,8 +296,6 @@ def script(folder, ending, *arguments):
         stderr=subprocess.PIPE,
         text=True,
         env=os.environ | {"TMPDIR": str(folder)},
-        # A test that runs in the background inherits a SIGINT that is ignored.
-        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.default_int_handler),
     ) as process:
         try:
             yield process
@@ -312,6 +324,17 @@ def test_no_process_outlives_its_script(ending, signal_number, tmp_path):
         wait_until(lambda: not any(map(exists, pids)))
     else:
         assert not any(map(exists, pids)) and not list(tmp_path.glob("labkit-*"))
+
+
+def test_a_node_that_never_releases_the_interpreter_ends_with_a_killed_script(tmp_path):
+    with script(tmp_path, 'ann.call("n1", Compute(), timeout=600)') as process:
+        _, *pids = process.stdout.readline().split()
+        wait_until((tmp_path / "computing").exists)
+    try:
+        wait_until(lambda: not any(map(exists, pids)))
+    finally:
+        for pid in filter(exists, pids):
+            os.kill(int(pid), signal.SIGKILL)
 
 
 def test_a_module_that_starts_processes_when_it_is_imported_gets_advice(tmp_path):
