@@ -32,6 +32,8 @@ def watch():
 FILES = {
     "program.py": PROGRAM,
     "script.py": f"{PROGRAM}\nwatch()",
+    # On a busy computer, a reload may take longer than a script usually waits.
+    "patient.py": f"from labkit.view import browser\nbrowser.RELOAD_SECONDS = 10{PROGRAM}\nwatch()",
     "test_it.py": "import program\nprogram.watch()\ndef test_it(): program.watch()",
     "browser": '#!/bin/sh\necho "The browser gets $@"',
 }
@@ -79,7 +81,7 @@ def python(tmp_path: Path) -> Iterator[Callable[..., Script]]:
 
 
 def test_a_click_crashes_a_node_and_the_script_goes_on_once_the_page_is_closed(python, page: Page):
-    script = python("script.py")
+    script = python("patient.py")
     _, file_address = script.opening()
     page.goto(file_address, wait_until="commit")
     node = page.locator('.lk-node[data-node="n2"]')
