@@ -32,7 +32,8 @@ def test_a_click_on_the_start_page_chooses_a_plan_that_is_remembered(lab: Lab) -
 
 def test_run_all_goes_on_after_a_cell_that_drives_a_coroutine(lab: Lab) -> None:
     """The original nest_asyncio lost the cells queued behind such a cell."""
-    drive = "import asyncio, nest_asyncio2\nnest_asyncio2.apply()\nasyncio.run(asyncio.sleep(0.3))"
+    patch = "import asyncio, nest_asyncio2\nnest_asyncio2.apply()\nawait asyncio.sleep(0)"
+    drive = f"{patch}\nasyncio.run(asyncio.sleep(0.3))"
     page = lab.open(lab.write("nested.ipynb", drive, *(f"{number} + 1" for number in range(5))))
     lab.run_all(page)
     lab.wait_idle(page)

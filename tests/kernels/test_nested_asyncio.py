@@ -4,11 +4,21 @@ from pathlib import Path
 
 import pytest
 
+from labkit.catalog import cells
 from tests.harness.kernels import GENERATIONS, kernel
+from tests.harness.suites import COURSE
 
+(UNIT,) = (unit for unit in COURSE.units if unit.name == "sockets")
+# The rest of this cell runs in a round of the event loop that has other callbacks still to run.
+# That is common under Run All. If a nested loop takes them away, the unpatched round ends the kernel.
+IN_A_BUSY_ROUND = """
+loop = asyncio.get_running_loop()
+wakeup = loop.create_future()
+loop.call_soon(lambda: (wakeup.set_result(None), [loop.call_soon(int) for _ in range(100)]))
+await wakeup
+"""
 SLEEPERS = """
 import asyncio
-import nest_asyncio2
 from labkit import Cluster, Node
 
 class Sleeper(Node):
@@ -34,12 +44,14 @@ def test_the_patch_lets_asyncio_run_in_a_cell_and_changes_no_simulation(
 ) -> None:
     if not (GENERATIONS / version).is_dir():
         pytest.skip(f"ipykernel {version} is not in {GENERATIONS}: run `make dev`")
+    (source,) = (cell.source for cell in cells.read(UNIT.solved).cells if cell.id == "script")
     with kernel(version, tmp_path) as running:
         running.run(SLEEPERS)
-        cells = [  # all queued at once, as by Run All
-            running.start("nest_asyncio2.apply(); print(asyncio.run(asyncio.sleep(0.1, 'tea')))"),
-            running.start("print(digest() == before)"),
+        requests = [  # all queued at once, as by Run All
+            running.start(IN_A_BUSY_ROUND + source),
+            running.start("await asyncio.sleep(0.1); print(digest() == before)"),
         ]
-        for cell in cells:
-            running.ended(cell)
-        assert list(map(running.printed, cells)) == ["tea\n", "True\n"]
+        for request in requests:
+            running.ended(request)
+        patched, simulated = map(running.printed, requests)
+    assert "running event loop\nwith the patch: tea is ready" in patched and simulated == "True\n"
