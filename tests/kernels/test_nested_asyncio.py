@@ -10,7 +10,7 @@ from tests.harness.suites import COURSE
 
 (UNIT,) = (unit for unit in COURSE.units if unit.name == "sockets")
 # The rest of this cell runs in a round of the event loop that has other callbacks still to run.
-# That is common under Run All. If a nested loop takes them away, the unpatched round ends the kernel.
+# That is common under Run All. If a nested loop takes them, the unpatched round ends the kernel.
 IN_A_BUSY_ROUND = """
 loop = asyncio.get_running_loop()
 wakeup = loop.create_future()

@@ -203,7 +203,11 @@ def test_no_node_outlives_the_block_if_the_fork_server_was_killed():
     with Processes(Counter, size=1) as cluster:
         pid = pid_of(cluster, "n1")
         os.kill(os.getpgid(pid), signal.SIGKILL)
+        assert cluster.run(until=lambda _: not cluster.up("n1"), limit=TIMEOUT)
+        with pytest.raises(LabkitError, match="that starts nodes has exited"):
+            cluster.restart("n1")
     wait_until(lambda: not exists(pid))
+    assert not cluster.folder.exists()
 
 
 # --- Errors
