@@ -316,3 +316,13 @@ def test_a_file_compiles_whatever_the_learner_wrote_under_watch_it(code, student
     nbformat.write(notebook, student.lab.notebook)
     terminal.create_source_file(student.lab, FILE)
     compile(FILE.read_text("utf-8"), FILE, "exec")
+
+
+def test_the_main_block_does_not_replace_the_class_that_the_learner_edits(student: Student) -> None:
+    notebook = cells.read(student.lab.notebook)
+    code = "class Server(Node):\n    is_older = True\n\nprint(Server)"
+    notebook.cells += [new_markdown_cell("## Watch it"), new_code_cell(code)]
+    nbformat.write(notebook, student.lab.notebook)
+    terminal.create_source_file(student.lab, FILE)
+    _, main_block = FILE.read_text("utf-8").split("if __name__")
+    assert "print(Server)" in main_block and "is_older" not in main_block
