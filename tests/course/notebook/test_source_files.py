@@ -334,3 +334,13 @@ def test_a_script_in_my_code_finds_its_course_from_any_folder(student, monkeypat
     script.write_text("import labkit.course\nimport exercises.first")
     monkeypatch.delenv("LABKIT_COURSE", raising=False)
     subprocess.run([sys.executable, script], cwd=script.anchor, check=True)
+
+
+def test_the_main_block_does_not_replace_the_class_that_the_learner_edits(student: Student) -> None:
+    notebook = cells.read(student.lab.notebook)
+    code = "class Server(Node):\n    is_older = True\n\nprint(Server)"
+    notebook.cells += [new_markdown_cell("## Watch it"), new_code_cell(code)]
+    nbformat.write(notebook, student.lab.notebook)
+    terminal.create_source_file(student.lab, FILE)
+    _, main_block = FILE.read_text("utf-8").split("if __name__")
+    assert "print(Server)" in main_block and "is_older" not in main_block
