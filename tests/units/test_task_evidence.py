@@ -1,5 +1,7 @@
 """The rows that the units' tasks show for natural wrong answers: each names the faulty step."""
 
+import asyncio
+
 import pytest
 
 from tests.harness.units import judge, rejection, rematch
@@ -191,6 +193,7 @@ def test_the_hint_about_a_stuck_lock_follows_the_run(wrong_line, hint):
     ],
 )
 def test_a_type_error_in_reading_a_frame_is_quoted_with_its_line(line, words):
+    asyncio.run(asyncio.sleep(0))  # This leaves the thread without an event loop.
     verdict = rejection("sockets", "frames", f"async def read_frame(reader):\n    {line}")
     assert words in verdict and f"`{line}`" in verdict
 

@@ -34,6 +34,12 @@ PIECE_SIZES = {1000: "in one piece", 7: "in pieces of 7 bytes", 1: "byte by byte
 class _CheckingReader(asyncio.StreamReader):
     """Explains a size that is no number. asyncio would report a comparison in its own code."""
 
+    def __init__(self) -> None:
+        # A reader needs a loop to create its futures, and outside a kernel there may be none.
+        loop = asyncio.BaseEventLoop()
+        loop.close()
+        super().__init__(loop=loop)
+
     async def read(self, n: int = -1) -> bytes:
         return await super().read(_require_number(n))
 
