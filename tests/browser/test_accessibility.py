@@ -62,7 +62,6 @@ def test_saved_notebook_outputs_are_accessible(page: Page):
         cluster.nodes["n1"],
         cluster.trace,
         cluster.trace[5],
-        cluster.faults,
         history,
     ]
     things += [
