@@ -16,6 +16,9 @@ if TYPE_CHECKING:
 
 CLOSE_TIMEOUT = 1.0  # seconds for which a closing connection may still send buffered data
 WRITE_SIZE = 256 << 10  # small frames are joined into writes of this many bytes
+# A Jupyter client keeps dialling the ports of a kernel that has ended, and a node may have got one
+# of them. This is how its connections begin (ZeroMQ's RFC 23, "ZMTP").
+ZEROMQ_SIGNATURE = b"\xff\x00\x00\x00"
 
 
 class Refused(LabkitError):
@@ -36,6 +39,7 @@ class PeerConnection(asyncio.Protocol):
         self.greeted: asyncio.Future[None] = endpoint.loop.create_future()
         self.lost: asyncio.Future[None] = endpoint.loop.create_future()
         self.close_reason = ""  # why this side has closed it, if it has
+        self.is_from_zeromq = False
         self._greet = greet
         self._splitter = Splitter(MAX_GREETING)
 
@@ -53,6 +57,7 @@ class PeerConnection(asyncio.Protocol):
         bodies = self._splitter.split(data)
         try:
             if not self.peer:
+                self.is_from_zeromq = data.startswith(ZEROMQ_SIGNATURE)
                 first_body = next(bodies, None)
                 if first_body is None:
                     return

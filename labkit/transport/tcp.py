@@ -177,7 +177,8 @@ class Endpoint:
             )
             connection.close("the handshake timed out")
         except Refused as error:
-            log.warning("%s refused %s: %s", self.id, origin, error)
+            level = logging.INFO if connection.is_from_zeromq else logging.WARNING
+            log.log(level, "%s refused %s: %s", self.id, origin, error)
         except OSError as error:  # which includes ssl.SSLError
             log.warning("%s refused %s: %s", self.id, origin, describe_error(error))
         finally:

@@ -4,6 +4,7 @@ import asyncio
 
 import msgspec
 import pytest
+import zmq
 
 from labkit import LabkitError, Message, Node
 from labkit.transport.frames import VERSION, Splitter, greeting
@@ -143,6 +144,20 @@ def test_a_slow_peers_queue_stays_bounded_by_dropping_its_oldest_messages():
 
 
 HELLO_REPLY = msgspec.msgpack.encode(["labkit-welcome", VERSION, "n2", ""])
+
+
+def test_a_jupyter_client_that_dials_a_former_kernels_port_causes_no_warning(caplog):
+    async def scenario():
+        node = make(Sink, "n1", [])
+        node.start()
+        with zmq.Context() as context, context.socket(zmq.DEALER) as client:
+            client.connect(f"tcp://127.0.0.1:{node.address[1]}")
+            await until(lambda: "n1 refused" in caplog.text)
+        await node.close()
+
+    caplog.set_level("INFO", "labkit.transport")
+    run(scenario)
+    assert {record.levelname for record in caplog.records} == {"INFO"}
 
 
 def test_a_message_above_the_limit_is_an_error_where_it_is_sent(capsys):
