@@ -17,6 +17,7 @@ from typing import Any
 import psutil
 import pytest
 
+from labkit import __version__
 from labkit.grade.judging.workers import build_on_disk
 from tests.grade import echo
 from tests.grade.course import hand_in
@@ -129,6 +130,20 @@ def test_a_class_is_graded_and_regraded_after_a_correction(here: Path) -> None:
     assert seeds[0] == seeds[1] != []
     Path("course.key").unlink()
     assert "course.key is missing" in grade("in.zip", status=2)
+
+
+@pytest.mark.usefixtures("sandbox")
+def test_marks_of_another_minor_release_are_not_replayed_or_replaced_silently(here: Path) -> None:
+    hand_in(Path("in/ann.ipynb"), echo.notebook())
+    warning = "were made with labkit 0.1.0+"
+    marks = Path("grades/echo/grades.json")
+    assert "earlier marks" not in grade("in")
+
+    replace_in(marks, f"{__version__}+", "0.1.0+")
+    assert warning in grade("in/ann.ipynb")
+    assert warning in grade("in/ann.ipynb", "--out", "again", "--replay", marks)
+    assert warning in grade("in")
+    assert "earlier marks" not in grade("in")
 
 
 @pytest.mark.usefixtures("sandbox")

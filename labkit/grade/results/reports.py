@@ -44,6 +44,7 @@ class RecordedMark(msgspec.Struct, kw_only=True):
     Attributes:
         submission: The path of the student's file in its download, or "" if there is none.
         source: As in `Submission`.
+        version: The text of its `MarkVersion`, or "" if nothing was judged.
     """
 
     student: str
@@ -52,6 +53,7 @@ class RecordedMark(msgspec.Struct, kw_only=True):
     score: float | None
     submission: str
     source: str
+    version: str
 
     @property
     def label(self) -> str:
@@ -116,13 +118,12 @@ def _csv_row(row: dict[str, Any]) -> list[object]:
     return [cells[column] for column in COLUMNS]
 
 
-def read_marks(folder: Path) -> list[RecordedMark]:
-    """Return the marks that were last written into an assignment's folder, if any.
+def read_marks(file: Path) -> list[RecordedMark]:
+    """Return the marks in a `grades.json`, or none if it does not exist.
 
     Raises:
         LabkitError: The file of the marks is damaged.
     """
-    file = folder / GRADES_JSON
     if not file.exists():
         return []
     try:
@@ -156,7 +157,7 @@ def write_all_marks(out: Path, course: Course) -> None:
     names: dict[str, str] = {}
     columns: dict[str, dict[str, float | str]] = {}
     for assignment in course.assignments:
-        for mark in read_marks(out / assignment.name):
+        for mark in read_marks(out / assignment.name / GRADES_JSON):
             names[mark.student] = mark.name or names.get(mark.student, "")
             column = columns.setdefault(assignment.name, {})
             column[mark.student] = mark.status if mark.score is None else mark.score

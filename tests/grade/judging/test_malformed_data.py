@@ -42,7 +42,7 @@ def test_there_is_no_mark_and_the_placeholder_is_the_score_of_a_crash(
     condition, statement = SOURCES[source]
     result = graded(condition, statement, sandbox)
     (mark,) = echo.report(tmp_path, "echo", {"ann": result})
-    (row,) = read_marks(tmp_path)
+    (row,) = read_marks(tmp_path / "grades.json")
     assert (row.status, row.score) == ("needs review", None)
     assert "enter a mark in the LMS" in (tmp_path / "review.html").read_text("utf-8")
     page = (tmp_path / mark.page).read_text("utf-8")
