@@ -12,8 +12,10 @@ def uvx_command() -> str | None:
     # uvx sets no variable of its own, but it keeps its environments in CACHE/archive-v0/.
     if not Path(sys.prefix).resolve().parent.name.startswith("archive-v"):
         return None
+    # With another Python, the grader would not reuse its stored results.
+    uvx = f"uvx --python {sys.version_info.major}.{sys.version_info.minor}"
     source = _installation_source()
-    return f'uvx --from "{source}" {DISTRIBUTION}' if source else f"uvx {DISTRIBUTION}"
+    return f'{uvx} --from "{source}" {DISTRIBUTION}' if source else f"{uvx} {DISTRIBUTION}"
 
 
 def _installation_source() -> str | None:

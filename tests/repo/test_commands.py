@@ -65,7 +65,8 @@ def test_under_uvx_a_command_says_what_to_type_in_place_of_labkit(
         (tmp_path / "direct_url.json").write_text(record)
     monkeypatch.setattr("importlib.metadata.distribution", lambda _: Distribution.at(tmp_path))
     monkeypatch.setattr(sys, "prefix", str(tmp_path / "archive-v0" / "abc"))
-    assert f"  uvx {option}labkit-course\n" in CliRunner().invoke(main, ["doctor", "--help"]).output
+    command = f"uvx --python 3.{sys.version_info.minor} {option}labkit-course"
+    assert f"  {command}\n" in CliRunner().invoke(main, ["doctor", "--help"]).output
 
 
 def test_an_unknown_command_is_refused_with_status_2() -> None:
