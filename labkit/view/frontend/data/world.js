@@ -254,6 +254,7 @@ function nodeChanges(node, trace, seq) {
     case "clock":
       return { clock: data };
     default:
+      // The table says whether a node is paused after an event such as "pause" or "resume".
       return kind in PAUSED_AFTER ? { paused: PAUSED_AFTER[kind] } : null;
   }
 }
