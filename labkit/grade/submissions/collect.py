@@ -141,7 +141,7 @@ def collect(
             if candidate.lab in labs:
                 candidate.is_answer = _is_answer(candidate, candidate.lab, blank_of(candidate.lab))
         lab = lab or _lab_of(source, candidates, labs)
-        for student, files in _files_by_student(source, candidates, lab).items():
+        for student, files in _files_by_student(source, candidates, lab, blank_of(lab)).items():
             submission, notebook = _last_answer(files, lab, blank_of(lab))
             submission.source = "" if is_download(source) else str(source)
             if earlier := submissions.get(student):
@@ -374,12 +374,27 @@ def _lab_of(source: Path, candidates: Sequence[Candidate], labs: Sequence[str]) 
     return lab
 
 
+def _unlabelled_count(candidates: Sequence[Candidate], lab: str, blank: BlankAssignment) -> int:
+    """Count the students who may have handed in an assignment in a file that does not name it.
+
+    Beside a file that names one, only an answer counts, because a whole folder has a start page.
+    """
+    with_label = {each.upload.student for each in candidates if each.lab}
+    students = {
+        each.upload.student
+        for each in candidates
+        if not (each.lab or each.error)
+        and (each.upload.student not in with_label or _is_answer(each, lab, blank))
+    }
+    return len(students)
+
+
 def _files_by_student(
-    source: Path, candidates: Sequence[Candidate], lab: str
+    source: Path, candidates: Sequence[Candidate], lab: str, blank: BlankAssignment
 ) -> dict[str, list[Candidate]]:
     """Group the files for an assignment, and refuse a source that is for another."""
     votes = _votes(candidates)
-    unlabelled_count = sum(not (each.lab or each.error) for each in candidates)
+    unlabelled_count = _unlabelled_count(candidates, lab, blank)
     has_none = lab not in votes and votes.total() > unlabelled_count
     # An LMS's download is for one assignment, so a few notebooks for this one are mistakes.
     is_from_lms = any(each.upload.layout in ("canvas", "moodle") for each in candidates)

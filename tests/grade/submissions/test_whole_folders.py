@@ -80,6 +80,12 @@ def test_a_lab_is_graded_although_most_folders_answer_only_an_earlier_one(tmp_pa
     assert len(collected(tmp_path, files, lab="mapreduce")) == 4
 
 
+def test_folders_without_any_answer_to_a_lab_are_refused(tmp_path: Path) -> None:
+    files = {f"s_{number}_9_work.zip": zipped(whole_folder()) for number in range(3)}
+    with pytest.raises(LabkitError, match="is for 'rpc', not for 'mapreduce'"):
+        collected(tmp_path, files, lab="mapreduce")
+
+
 def test_classmates_decide_between_the_two_labs_of_a_folder(tmp_path: Path) -> None:
     earlier_lab = {"work/course/my-code/mapreduce.py": source_file("mapreduce", is_edited=True)}
     files = {"ann_1_9_work.zip": zipped(whole_folder() | earlier_lab)}
