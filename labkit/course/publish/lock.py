@@ -82,8 +82,9 @@ def lock(course: Course) -> str:
         return f"{notice} Repeat any `labkit export` that you made with another labkit."
     return (
         f"{notice}\n{_effect_on_marks(old_build)}\nAn assignment keeps its marks until you grade "
-        "it again, which replaces them all by those of this labkit. If you use a container or "
-        f"Gradescope, export it again. To go back, run `{_RELOCK}` with labkit {old_build}."
+        "it again, which replaces them all by those of this labkit. Export any container or "
+        "Gradescope autograder again, and install the new wheel on any Dask workers. To go back, "
+        f"run `{_RELOCK}` with labkit {old_build}."
     )
 
 
