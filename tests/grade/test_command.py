@@ -130,10 +130,13 @@ def test_a_class_is_graded_and_regraded_after_a_correction(here: Path) -> None:
     assert seeds[0] == seeds[1] != []
     Path("course.key").unlink()
     assert "course.key is missing" in grade("in.zip", status=2)
+    assert "course.key is missing" in labkit("export", "gradescope", "echo").output
+    assert "kye is missing" in grade("in.zip", "--key", "kye", status=2)
+    assert not Path("course.key").exists() and not Path("kye").exists()
 
 
 @pytest.mark.usefixtures("sandbox")
-def test_marks_of_another_minor_release_are_not_replayed_or_replaced_silently(here: Path) -> None:
+def test_marks_of_another_key_or_minor_release_are_not_replaced_silently(here: Path) -> None:
     hand_in(Path("in/ann.ipynb"), echo.notebook())
     warning = "were made with labkit 0.1.0+"
     marks = Path("grades/echo/grades.json")
@@ -144,6 +147,10 @@ def test_marks_of_another_minor_release_are_not_replayed_or_replaced_silently(he
     assert warning in grade("in/ann.ipynb", "--out", "again", "--replay", marks)
     assert warning in grade("in")
     assert "earlier marks" not in grade("in")
+
+    Path("course.key").unlink()
+    said = grade("in", "--key", "course.key")
+    assert "Making the secret key" in said and "were made with another key" in said
 
 
 @pytest.mark.usefixtures("sandbox")

@@ -45,6 +45,7 @@ class RecordedMark(msgspec.Struct, kw_only=True):
         submission: The path of the student's file in its download, or "" if there is none.
         source: As in `Submission`.
         version: The text of its `MarkVersion`, or "" if nothing was judged.
+        secret: The secret from which the seeds of its runs were derived, or "".
     """
 
     student: str
@@ -54,6 +55,7 @@ class RecordedMark(msgspec.Struct, kw_only=True):
     submission: str
     source: str
     version: str
+    secret: str
 
     @property
     def label(self) -> str:

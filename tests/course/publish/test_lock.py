@@ -97,6 +97,7 @@ def test_an_unfinished_lab_does_not_prevent_changing_over(course: Course) -> Non
     course.labs[0].solved.write_text("{")
     assert labkit("release", "--relock").exit_code == 0
     assert labkit_version() in (course.root / LOCK).read_text("utf-8")
+    assert "already locked" in labkit("release", "--relock").output
 
 
 def test_a_handout_that_fails_does_not_lock(course: Course) -> None:
