@@ -28,8 +28,11 @@ from tests.grade import echo
 from tests.harness.audit import in_audit
 from tests.tracing.recording import record_run
 
-# A slip may keep a program from awaiting a coroutine, and then Python warns the student.
-pytestmark = pytest.mark.filterwarnings("ignore::RuntimeWarning")
+pytestmark = [
+    # A slip may keep a program from awaiting a coroutine, and then Python warns the student.
+    pytest.mark.filterwarnings("ignore::RuntimeWarning"),
+    pytest.mark.timeout(1800),  # In the audit, one of these tests takes over ten minutes.
+]
 
 NODES = ("n1", "n2")
 SECONDS = 1.5
