@@ -125,6 +125,7 @@ def collect(
     submissions: dict[str, Submission] = {}
     notebooks: dict[str, Notebook] = {}
     unassigned = []
+    all_candidates = []
     for source, author in zip(sources, padded_authors, strict=True):
         uploads = _uploads_of(source, author, labs, roster)
         if author is None and roster is None and len(sources) > 1:
@@ -140,8 +141,9 @@ def collect(
         for candidate in candidates:
             if candidate.lab in labs:
                 candidate.is_answer = _is_answer(candidate, candidate.lab, blank_of(candidate.lab))
+        all_candidates += candidates
         lab = lab or _lab_of(source, candidates, labs)
-        for student, files in _files_by_student(source, candidates, lab, blank_of(lab)).items():
+        for student, files in _files_by_student(source, candidates, lab).items():
             submission, notebook = _last_answer(files, lab, blank_of(lab))
             submission.source = "" if is_download(source) else str(source)
             if earlier := submissions.get(student):
@@ -150,6 +152,7 @@ def collect(
             notebooks[student] = notebook
 
     assert lab is not None, "there is at least one source"
+    _check_lab_is_answered(all_candidates, lab, blank_of(lab))
     return Collection(lab=lab, submissions=submissions, notebooks=notebooks, unassigned=unassigned)
 
 
@@ -374,27 +377,12 @@ def _lab_of(source: Path, candidates: Sequence[Candidate], labs: Sequence[str]) 
     return lab
 
 
-def _unlabelled_count(candidates: Sequence[Candidate], lab: str, blank: BlankAssignment) -> int:
-    """Count the students who may have handed in an assignment in a file that does not name it.
-
-    Beside a file that names one, only an answer counts, because a whole folder has a start page.
-    """
-    with_label = {each.upload.student for each in candidates if each.lab}
-    students = {
-        each.upload.student
-        for each in candidates
-        if not (each.lab or each.error)
-        and (each.upload.student not in with_label or _is_answer(each, lab, blank))
-    }
-    return len(students)
-
-
 def _files_by_student(
-    source: Path, candidates: Sequence[Candidate], lab: str, blank: BlankAssignment
+    source: Path, candidates: Sequence[Candidate], lab: str
 ) -> dict[str, list[Candidate]]:
     """Group the files for an assignment, and refuse a source that is for another."""
     votes = _votes(candidates)
-    unlabelled_count = _unlabelled_count(candidates, lab, blank)
+    unlabelled_count = sum(not (each.lab or each.error) for each in candidates)
     has_none = lab not in votes and votes.total() > unlabelled_count
     # An LMS's download is for one assignment, so a few notebooks for this one are mistakes.
     is_from_lms = any(each.upload.layout in ("canvas", "moodle") for each in candidates)
@@ -421,6 +409,26 @@ def _files_by_student(
         if candidate.upload.assignment not in other_folders:
             files[candidate.upload.student].append(candidate)
     return files
+
+
+def _check_lab_is_answered(
+    candidates: Sequence[Candidate], lab: str, blank: BlankAssignment
+) -> None:
+    """Refuse an assignment that nobody has answered, if most students have answered others.
+
+    Whole folders have the starters of all labs, so with a wrong --lab those would be graded.
+    """
+    if any(_is_answer(each, lab, blank) for each in candidates):
+        return
+    answers = [each for each in candidates if each.is_answer]
+    authors = {each.upload.student for each in answers}
+    students = {each.upload.student for each in candidates}
+    if len(authors) > len(students) / 2:
+        other_labs = ", ".join(sorted({each.lab for each in answers}))
+        raise LabkitError(
+            f"nothing was graded: nobody has answered {lab!r}, and the answers are for "
+            f"{other_labs}. Check the download and --lab."
+        )
 
 
 def error_in(candidate: Candidate, lab: str) -> str:

@@ -11,6 +11,7 @@ from labkit.errors import LabkitError
 from labkit.grade.grades import Grade
 from labkit.grade.gradescope.autograder import find_notebook
 from labkit.grade.results.marks import Mark
+from labkit.grade.submissions.collect import collect
 from tests.grade.submissions.test_collect import collected, nb, zipped
 
 pytestmark = pytest.mark.usefixtures("slow")
@@ -82,8 +83,18 @@ def test_a_lab_is_graded_although_most_folders_answer_only_an_earlier_one(tmp_pa
 
 def test_folders_without_any_answer_to_a_lab_are_refused(tmp_path: Path) -> None:
     files = {f"s_{number}_9_work.zip": zipped(whole_folder()) for number in range(3)}
-    with pytest.raises(LabkitError, match="is for 'rpc', not for 'mapreduce'"):
+    starters = {path: content for path, content in whole_folder().items() if path != NOTEBOOK}
+    files["idle_5_9_work.zip"] = zipped(starters)
+    with pytest.raises(LabkitError, match=r"nobody has answered 'mapreduce', .* are for rpc"):
         collected(tmp_path, files, lab="mapreduce")
+
+
+def test_a_late_folder_without_an_answer_does_not_stop_the_grading(tmp_path: Path) -> None:
+    downloads = [tmp_path / "first.zip", tmp_path / "late.zip"]
+    answer = source_file("mapreduce", is_edited=True)
+    downloads[0].write_bytes(zipped({"ann_1_9_mapreduce.py": answer}))
+    downloads[1].write_bytes(zipped({"bo_2_9_work.zip": zipped(whole_folder())}))
+    assert len(collect(downloads, current_course(), lab="mapreduce").submissions) == 2
 
 
 def test_classmates_decide_between_the_two_labs_of_a_folder(tmp_path: Path) -> None:
