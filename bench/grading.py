@@ -30,6 +30,7 @@ import nbformat
 
 from bench.peers import bare
 from labkit.authoring.mutation import MutationSuite
+from labkit.authoring.seeds import read_key
 from labkit.catalog import cells, current_course
 
 ROOT = Path(__file__).parents[1]
@@ -55,6 +56,7 @@ def graded(programs: Mapping[str, tuple[str, str]]) -> tuple[dict[str, Any], flo
     """
     with tempfile.TemporaryDirectory() as folder:
         out = Path(folder, "out")
+        read_key(out / "course.key")  # That creates it.
         for student, (exercise, program) in programs.items():
             Path(folder, exercise).mkdir(exist_ok=True)
             hand_in(exercise, program, Path(folder, exercise, f"{student}.ipynb"))

@@ -37,8 +37,7 @@ def read_key(path: Path) -> str:
         raise LabkitError(f"the course's key {path} cannot be read or written: {error}") from None
     if len(key) < MIN_KEY_LENGTH:
         raise LabkitError(
-            f"{path} does not contain a key: use a file with at least {MIN_KEY_LENGTH} characters, "
-            "or one that does not exist yet"
+            f"{path} does not contain a key: use a file with at least {MIN_KEY_LENGTH} characters"
         )
     return key
 

@@ -13,12 +13,17 @@ from labkit.grade.results.store import RESULTS
 GRADES = "grades"  # the course's folder for marks, unless --out names another
 
 
-def course_key(course: Course, named_file: Path | None, grades: Path) -> str:
+def course_key(course: Course, named_file: Path | None, out: Path | None = None) -> str:
     """Return the key in the file that --key names, or else the course's own. Announce a new one.
 
+    Args:
+        course: The course.
+        named_file: The value of --key.
+        out: A further folder that may have marks, besides the course's own.
+
     Raises:
-        LabkitError: The file does not exist although `grades` has marks, so a new key would move
-            them. Naming the course's own file with --key asks for a new key all the same.
+        LabkitError: The file does not exist although there are marks, which a new key could move.
+            Naming the course's own file with --key asks for a new key all the same.
     """
     own_file = course.root / KEY
     file = named_file or own_file
@@ -26,7 +31,9 @@ def course_key(course: Course, named_file: Path | None, grades: Path) -> str:
         return read_key(file)
 
     is_requested = named_file is not None and named_file.resolve() == own_file.resolve()
-    if any(grades.glob(f"*/{RESULTS}")) and not is_requested:
+    folders = filter(None, [course.root / GRADES, out])
+    has_marks = any(any(folder.glob(f"*/{RESULTS}")) for folder in folders)
+    if has_marks and not is_requested:
         remedy = "Correct its path, or leave out --key."
         if not own_file.exists():
             remedy = (
@@ -34,7 +41,7 @@ def course_key(course: Course, named_file: Path | None, grades: Path) -> str:
                 f"`--key {own_file}` makes a new one."
             )
         raise LabkitError(
-            f"{file} is missing, and a new key would regrade everyone with other runs. {remedy}"
+            f"{file} is missing, and a new key would judge the class with other runs. {remedy}"
         )
     click.echo(
         f"Making the secret key {file}. Whoever else grades this class needs a copy. If the "

@@ -131,7 +131,7 @@ def test_a_class_is_graded_and_regraded_after_a_correction(here: Path) -> None:
     Path("course.key").unlink()
     assert "course.key is missing" in grade("in.zip", status=2)
     assert "course.key is missing" in labkit("export", "gradescope", "echo").output
-    assert "kye is missing" in grade("in.zip", "--key", "kye", status=2)
+    assert "kye is missing" in grade("in.zip", "--key", "kye", "--out", "new", status=2)
     assert not Path("course.key").exists() and not Path("kye").exists()
 
 
@@ -149,8 +149,9 @@ def test_marks_of_another_key_or_minor_release_are_not_replaced_silently(here: P
     assert "earlier marks" not in grade("in")
 
     Path("course.key").unlink()
-    said = grade("in", "--key", "course.key")
-    assert "Making the secret key" in said and "were made with another key" in said
+    output = grade("in", "--key", "course.key")
+    assert "Making the secret key" in output
+    assert output.index("were made with another key") < output.index("1 to grade")
 
 
 @pytest.mark.usefixtures("sandbox")

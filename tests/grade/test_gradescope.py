@@ -163,6 +163,7 @@ def test_an_untouched_notebook_gives_way_to_a_solved_copy(length, tmp_path: Path
 
 @pytest.mark.usefixtures("slow")
 def test_the_zip_holds_the_code_that_the_checks_import_and_no_answer(tmp_path: Path) -> None:
+    (tmp_path / "key").write_text("k" * 64 + "\n")
     export("raft-log", "--out", tmp_path / "a.zip", "--key", tmp_path / "key")
     archive = zipfile.ZipFile(tmp_path / "a.zip")
     assert not [name for name in archive.namelist() if name.startswith("course/solutions/")]
