@@ -31,7 +31,7 @@ from tests.tracing.recording import record_run
 pytestmark = [
     # A slip may keep a program from awaiting a coroutine, and then Python warns the student.
     pytest.mark.filterwarnings("ignore::RuntimeWarning"),
-    pytest.mark.timeout(1800),  # In the audit, one of these tests takes over ten minutes.
+    pytest.mark.timeout(1800),  # In the audit, each takes seven minutes or more.
 ]
 
 NODES = ("n1", "n2")
