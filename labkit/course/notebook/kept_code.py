@@ -8,7 +8,9 @@ A check may leave parts out, so two programs are compared only on parts that wer
 
 from __future__ import annotations
 
+import hashlib
 import os
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import reduce
@@ -33,6 +35,7 @@ from labkit.engine.trace.descriptions import join_names
 
 # A note on lost points names this many parts. An exception in the code often costs all of them.
 MAX_NAMED_PARTS = 3
+KEPT_FILE = re.compile(r"kept-(\d{1,9})-[0-9a-f]{6}[^/]*$")  # with its number
 
 Shares = Mapping[str, float]  # the fraction of its points that each judged part has earned
 
@@ -51,6 +54,7 @@ class KeptCode(progress.Record, frozen=True):
         is_deep: Whether `submit` has judged it, with as many runs as the grader.
         worth: The points that each part is worth. With them, the start page need not load the lab.
         labels: What the learner calls each part, such as "stage 2".
+        checksum: That of the file as it was written. A record of 1.0.0rc1 has none.
     """
 
     file_name: str
@@ -59,6 +63,7 @@ class KeptCode(progress.Record, frozen=True):
     is_deep: bool
     worth: dict[str, float]
     labels: dict[str, str]
+    checksum: str = ""
 
     @property
     def points(self) -> float:
@@ -76,9 +81,8 @@ def keep(lab: Lab, program: Program, *, is_deep: bool) -> str:
     """
     exercise = load(lab.name)
     own_scores = [score for score in scores.recorded(lab.name) if score.code == program.digest]
-    number = len(list(folder(lab).glob("kept-*"))) + 1
     new = KeptCode(
-        file_name=f"kept-{number}-{program.digest[:6]}.py",
+        file_name=f"kept-{_next_number(lab)}-{program.digest[:6]}.py",
         shares={score.key: score.share for score in own_scores},
         version=checks_version(lab.name),
         is_deep=is_deep,
@@ -97,10 +101,15 @@ def keep(lab: Lab, program: Program, *, is_deep: bool) -> str:
     if _sets_record(new, kept_programs):
         file = folder(lab) / new.file_name
         with suppress(OSError):  # Without its record, nothing claims that the code is kept.
-            if not file.exists():
-                write_atomically(file, _copy_of(program, lab))
-            progress.save(new)
+            write_atomically(file, _copy_of(program, lab))
+            progress.save(replace(new, checksum=_checksum(file)))
     return ""
+
+
+def _next_number(lab: Lab) -> int:
+    """Return a number above those of all kept files, of which the learner may have deleted some."""
+    matches = [KEPT_FILE.match(file.name) for file in folder(lab).glob("kept-*")]
+    return max((int(match[1]) for match in matches if match), default=0) + 1
 
 
 def _copy_of(program: Program, lab: Lab) -> bytes:
@@ -114,7 +123,7 @@ def setback(lab: Lab, *, is_file: bool = False) -> str:
     """Say where earlier code has earned more than the code that was judged last, or return ""."""
     better = _better_code(lab)
     if better is None:
-        return ""
+        return _describe_changed_file(lab)
     last_scores = scores.of_last_program(lab.name)
     losses = _describe_losses(better, {score.key: score.share for score in last_scores})
     caveat = ""
@@ -129,10 +138,28 @@ def setback(lab: Lab, *, is_file: bool = False) -> str:
     )
 
 
+def _describe_changed_file(lab: Lab) -> str:
+    """Name a file that held better code than the last program until it changed, or return ""."""
+    better = _better_code(lab, is_intact=False)
+    if better is None:
+        return ""
+    return (
+        f"Your earlier code, with {better.points:g} points, was kept in "
+        f"`{short_path(folder(lab) / better.file_name, lab.root)}`. That file has been edited or "
+        "damaged since, so it may earn less."
+    )
+
+
 def better_file(lab: Lab) -> Path | None:
     """Return the file of the kept program that has earned more than the last one, if any has."""
     better = _better_code(lab)
     return None if better is None else folder(lab) / better.file_name
+
+
+def best_file(lab: Lab) -> Path | None:
+    """Return the file of the best kept program, if there is one."""
+    best = _best(_kept_programs(lab))
+    return None if best is None else folder(lab) / best.file_name
 
 
 def note_result(lab: Lab, file: Path, result: ExerciseResult, *, is_deep: bool) -> None:
@@ -176,7 +203,9 @@ def _updated(old: KeptCode, new: KeptCode) -> KeptCode:
         has_old_points = any(old.shares.get(name) for name in new.worth if name not in new.shares)
         version = old.version if has_old_points else new.version
         shares = old.shares | new.shares
-        return replace(new, file_name=old.file_name, shares=shares, version=version)
+        return replace(
+            new, file_name=old.file_name, checksum=old.checksum, shares=shares, version=version
+        )
     # A failure that only `submit` has found still counts when a later check misses it.
     lowest = {name: min(share, old.shares.get(name, 1)) for name, share in new.shares.items()}
     return replace(old, shares=old.shares | lowest, is_deep=old.is_deep or new.is_deep)
@@ -193,7 +222,7 @@ def _sets_record(new: KeptCode, kept_programs: Iterable[KeptCode]) -> bool:
     return new.points > max((kept.points_in(new.shares) for kept in rivals), default=0)
 
 
-def _better_code(lab: Lab) -> KeptCode | None:
+def _better_code(lab: Lab, *, is_intact: bool = True) -> KeptCode | None:
     """Return the best kept program that beats the last one, in total and in their common parts."""
     last_scores = scores.of_last_program(lab.name)
     shares = {score.key: score.share for score in last_scores}
@@ -204,7 +233,9 @@ def _better_code(lab: Lab) -> KeptCode | None:
         return has_more_in_common and kept.points > _points(kept.worth, shares)
 
     last_code = {score.code for score in last_scores}
-    others = [kept for kept in _kept_programs(lab) if kept.key not in last_code]
+    others = [
+        kept for kept in _kept_programs(lab, is_intact=is_intact) if kept.key not in last_code
+    ]
     return _best(list(filter(is_better, others)))
 
 
@@ -235,10 +266,29 @@ def working_file(lab: Lab) -> Path:
     return folder(lab).with_name(f"{lab.name}{source_file.SUFFIX}")
 
 
-def _kept_programs(lab: Lab) -> list[KeptCode]:
-    """Return the records of the kept programs whose files the learner has not deleted."""
+def _kept_programs(lab: Lab, *, is_intact: bool = True) -> list[KeptCode]:
+    """Return the records of the files that are as they were kept, or else of the changed ones.
+
+    A file that the learner has deleted is among neither.
+    """
     records = [kept for kept in progress.load_all(KeptCode) if kept.name == lab.name]
-    return [kept for kept in records if (folder(lab) / kept.file_name).is_file()]
+    return [
+        kept
+        for kept in records
+        if (file := folder(lab) / kept.file_name).is_file() and _is_as_kept(file, kept) == is_intact
+    ]
+
+
+def _is_as_kept(file: Path, kept: KeptCode) -> bool:
+    try:
+        return kept.checksum in ("", _checksum(file))
+    except OSError:
+        return False
+
+
+def _checksum(file: Path) -> str:
+    """Return a checksum that ignores the ends of lines, which Git may convert."""
+    return hashlib.sha256(b"\n".join(file.read_bytes().splitlines())).hexdigest()
 
 
 def _labels(exercise: Exercise) -> dict[str, str]:

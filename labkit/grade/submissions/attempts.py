@@ -3,7 +3,6 @@
 Which of them counts is decided by running them: see `labkit.grade.results.choice`.
 """
 
-import re
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -11,13 +10,13 @@ from functools import partial
 from itertools import islice, product
 
 from labkit.course.notebook.hand_in import progress_in
+from labkit.course.notebook.kept_code import KEPT_FILE
 from labkit.grade.grades import Submission
 from labkit.grade.submissions.answers import BlankAssignment
 from labkit.grade.submissions.candidates import Candidate, Notebook
 
 MAX_ANSWERS = 5  # Each costs about half as much as grading a student.
 MAX_LISTED_FILES = 5  # in a message
-KEPT_FILE = re.compile(r"kept-(\d{1,9})-[0-9a-f]{6}[^/]*$")  # with its number
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -181,6 +181,13 @@ def test_submit_names_kept_code_only_if_it_still_earns_more(kept_bugs, file, stu
     assert result.score == sum(recorded_shares().values()) * 2  # They remain the notebook's.
 
 
+def test_submit_of_a_fresh_starter_names_the_kept_code(student: Student) -> None:
+    student.write()
+    student.check()
+    output = labkit("check", "first", "--submit").output
+    assert "Hand in the file my-code/first/kept-1-" in " ".join(output.split())
+
+
 def test_submit_shows_no_ticks_of_the_kept_code(student: Student) -> None:
     student.write()
     student.check()
