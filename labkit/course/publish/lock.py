@@ -8,6 +8,7 @@ Unlike the wheel in a handout's zip, a kept wheel has every reference protocol.
 import os
 import re
 import sys
+import uuid
 import zipfile
 import zlib
 from collections.abc import Sequence
@@ -77,8 +78,13 @@ def lock(course: Course) -> str:
     if old_build == build:
         return ""
 
-    write_atomically(course.root / LOCK, f"{_HEADER}{build}\n".encode())
     notice = f"Locked the course to labkit {build}. Keep {LOCK} and {WHEELS}/ with it, also in git."
+    file = course.root / LOCK
+    if file.is_file() and not old_build:
+        copy = file.with_name(f"{LOCK}.unreadable-{uuid.uuid4().hex[:8]}")
+        write_atomically(copy, file.read_bytes())
+        notice += f" The earlier lock cannot be read, and is kept as {copy.name}."
+    write_atomically(file, f"{_HEADER}{build}\n".encode())
     if not old_build:
         return f"{notice} Repeat any `labkit export` that you made with another labkit."
     return (

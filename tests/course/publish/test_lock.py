@@ -155,6 +155,15 @@ def test_a_lost_or_damaged_lock_names_the_kept_build(refusal) -> None:
     assert "uvx --from" in refusal("grade", "in")
 
 
+def test_relocking_keeps_a_lock_that_cannot_be_read() -> None:
+    Path(LOCK).write_bytes(b"<<<<<<< \xff")
+    output = labkit("release", "--relock").output
+    (copy,) = Path().glob(f"{LOCK}.*")
+    assert f"is kept as {copy.name}" in output
+    assert copy.read_bytes() == b"<<<<<<< \xff"
+    assert labkit_version() in Path(LOCK).read_text("utf-8")
+
+
 def test_a_lost_or_damaged_wheel_is_restored_by_its_build_and_not_from_the_zip(
     course: Course, refusal, monkeypatch: pytest.MonkeyPatch
 ) -> None:
