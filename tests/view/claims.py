@@ -356,6 +356,13 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{}'s snapshot is complete.": lambda facts, node: bool(facts.of(node, "snapshots")),
 }
 
+# The kinds of event that a gap does not have, according to its caption.
+DENIED_KINDS = {
+    "Nothing happens for {}.": {"send", "deliver", "state", "crash"},
+    "Nothing changes for {}.": {"state"},
+    "For {}, nothing changes. The nodes exchange {} message(s) ({}).": {"state"},
+}
+
 # These templates make no claim about a node's state. They report a message, a reply or a fault.
 REPORTS = {
     "{} is told in {}'s name: {} for round {}.",
@@ -484,8 +491,18 @@ def false_claims(trace: Trace, captions: Sequence[dict[str, Any]]) -> list[str]:
     return [
         f"{caption['from']:.4f} s: {say(caption['words'])} {say(caption.get('why', ()))}"
         for caption in captions
-        if not any(_is_true(caption, facts) for facts in _instant(trace, caption))
+        if _denies_an_event(trace, caption)
+        or not any(_is_true(caption, facts) for facts in _instant(trace, caption))
     ]
+
+
+def _denies_an_event(trace: Trace, caption: dict[str, Any]) -> bool:
+    """Return whether a gap's caption says that there is no event of a kind, although there is."""
+    denied_kinds = DENIED_KINDS.get(caption["words"][0])
+    if denied_kinds is None:
+        return False
+    events = (trace[seq] for seq in range(trace.count(caption["from"]), trace.count(caption["to"])))
+    return any(event.kind in denied_kinds and event.time < caption["to"] for event in events)
 
 
 def _instant(trace: Trace, caption: dict[str, Any]) -> Iterator[Facts]:

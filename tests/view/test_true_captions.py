@@ -5,7 +5,7 @@ The tests that run the mutants check the mutants' captions.
 
 import pytest
 
-from labkit import Cluster, Node
+from labkit import Cluster, Message, Node
 from labkit.protocols import chandy_lamport
 from labkit.protocols.raft import RaftElection
 from labkit.view.director import say
@@ -73,13 +73,26 @@ def test_a_transfer_that_overtakes_a_marker_is_not_part_of_the_recorded_balance(
 def test_captions_that_report_no_activity_or_no_change_are_true(name):
     trace = run(name, 3).trace
     captions = tell(trace)
-    for caption in captions:
-        inside = [event.kind for event in trace if caption["from"] < event.time < caption["to"]]
-        if caption["words"][0].startswith(("Nothing changes", "For {}, nothing changes")):
-            assert "state" not in inside, say(caption["words"])
-        if caption["words"][0] == "Nothing happens for {}.":
-            assert "deliver" not in inside, say(caption["words"])
+    assert not false_claims(trace, captions)
     assert any(caption["kind"] in ("quiet", "same") for caption in captions)
+
+
+def test_a_gap_in_which_messages_are_sent_in_vain_is_not_called_empty():
+    class Ping(Message):
+        pass
+
+    class Caller(Node):
+        async def start(self):
+            while True:
+                self.broadcast(Ping())
+                await self.sleep(0.3)
+
+    cluster = Cluster(Caller, size=2, seed=1)
+    cluster.link(loss=1.0)
+    cluster.run(20.0)
+    captions = tell(cluster.trace)
+    assert not false_claims(cluster.trace, captions)
+    assert any(caption["words"][0] == "Nothing changes for {}." for caption in captions)
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Callable, Iterator
 from heapq import heappop, heappush
@@ -28,11 +28,12 @@ _IGNORED_KINDS = TRANSIT_KINDS - {"drop"}
 
 
 class Arrivals:
-    """The arrival time and the class of each delivered message."""
+    """The arrival time and the class of each delivered message, and when messages were sent."""
 
     def __init__(self) -> None:
         self.times: list[float] = []
         self.types: list[Any] = []
+        self.send_times: list[float] = []
         # The previous result of `between`, its start time, and the index at which it stopped.
         self._counts_by_type: Counter[Any] = Counter()
         self._counted_from: float | None = None
@@ -52,8 +53,13 @@ class Arrivals:
         self._next_index = stop
         return self._counts_by_type
 
+    def has_send_between(self, start: float, end: float) -> bool:
+        """Return whether a message was sent after `start` and before `end`."""
+        return bisect_right(self.send_times, start) < bisect_left(self.send_times, end)
+
     def forget(self, end: float) -> None:
-        """Discard the arrivals before `end`."""
+        """Discard the sends and the arrivals before `end`."""
+        del self.send_times[: bisect_left(self.send_times, end)]
         stop = bisect_left(self.times, end)
         del self.times[:stop]
         del self.types[:stop]
@@ -243,9 +249,8 @@ class NarratedSteps:
                 head = head._replace(kind=response.kind, data=response.data)
                 is_relevant = True
 
-        if self._on_send is not None:
-            for envelope in sent:
-                self._on_send(self._send_record(envelope, _as_sent(envelope)), responses[-1].seq)
+        if sent:
+            self._add_sends(sent, head.time, responses[-1].seq)
 
         # This is a list, and not a generator, so that the narrators see every new class.
         are_wanted = [self._wants(envelope) for envelope in sent]
@@ -266,6 +271,12 @@ class NarratedSteps:
             record = self._send_record(envelope, _as_sent(envelope))
             self._wanted_by_type[message_type] = self._is_wanted(message_type, record)
         return self._wanted_by_type[message_type]
+
+    def _add_sends(self, sent: list[Envelope], time: float, last_seq: int) -> None:
+        self.arrivals.send_times.append(time)
+        if self._on_send is not None:
+            for envelope in sent:
+                self._on_send(self._send_record(envelope, _as_sent(envelope)), last_seq)
 
     def _add_arrival(self, envelope: Envelope, time: float) -> bool:
         """Record that a message has arrived, and return whether it is wanted or the reader's."""

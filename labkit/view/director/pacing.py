@@ -414,7 +414,8 @@ class Pacing:
         elif has_changes:
             gap["words"] = ["Time advances by {}.", span]
         else:
-            template = "Nothing changes for {}." if arrivals else "Nothing happens for {}."
+            has_traffic = arrivals or self._arrivals.has_send_between(start, end)
+            template = "Nothing changes for {}." if has_traffic else "Nothing happens for {}."
             gap |= {"kind": "quiet", "words": [template, span]}
         return gap | {"seconds": round(seconds, 2)}
 
