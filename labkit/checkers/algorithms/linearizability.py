@@ -199,6 +199,8 @@ def _check_operations(operations: list[Op], model: Any, max_steps: int) -> Linea
     if len(linearizations) == len(checks):
         outcome = HOLDS
         why = f"There is an order of the {len(operations)} operations that explains every result."
+        if len(operations) < 2:
+            why = "No operation has a result that the model forbids."
     else:
         outcome = UNKNOWN
         if budget.left < 0:

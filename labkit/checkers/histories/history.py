@@ -63,6 +63,7 @@ from labkit.checkers.histories.semantics import Meaning, by_name, history_event
 from labkit.client import Operation
 from labkit.display import Displayable
 from labkit.engine.data.values import plain
+from labkit.engine.trace.descriptions import count_of
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError, writable_suffix
 
@@ -278,7 +279,8 @@ class History(Displayable):
 
     def _summary(self) -> str:
         processes = {op.process for op in self.operations}
-        return f"{len(self)} operations by {len(processes)} processes"
+        by_whom = "1 process" if len(processes) == 1 else f"{len(processes)} processes"
+        return f"{count_of(len(self), 'operation')} by {by_whom}"
 
     def _as_html(self) -> str:
         from labkit.checkers.histories.diagram import MAX_DRAWN_OPERATIONS, figure, picture
