@@ -65,11 +65,13 @@ def is_linearizable(requests, model) -> bool:
     return bool(verdict)
 
 
-@pytest.mark.timeout(3600)
-@pytest.mark.parametrize("runs", [1, in_audit(2_000)])
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("first", "runs"), [(0, 1), *(in_audit(first, 100) for first in range(0, 2_000, 100))]
+)
 @pytest.mark.parametrize("design", range(DESIGN_COUNT))
-def test_a_correct_store_survives_the_strongest_tester(design: int, runs: int) -> None:
-    seeds = [2 * (design + DESIGN_COUNT * number) + 1 for number in range(runs)]
+def test_a_correct_store_survives_the_strongest_tester(design: int, first: int, runs: int) -> None:
+    seeds = [2 * (design + DESIGN_COUNT * number) + 1 for number in range(first, first + runs)]
     for run in SUITE.part("h").all_runs(SUITE.build(RANDOM_TESTER), seeds):
         assert run.violation is None and not run.undecided, run
         history = history_of(run.trace)
