@@ -197,22 +197,23 @@ def _field_texts(
 ) -> list[str]:
     """Return the texts of a record's fields. The long ones share what the short ones leave."""
     fields = list(islice(layout.items, max(room, 0) // spacing))
-    texts = [fit(value, room - len(label)) for label, value in fields]
-    shortest_first = sorted(range(len(fields)), key=lambda index: len(texts[index]))
+    # Fitting each field just to measure it would take exponential time for interlinked objects.
+    wholes = [_whole(value, room - len(label), layout.depth) for label, value in fields]
+    lengths = [room if whole is None else len(whole) for whole in wholes]
+    shortest_first = sorted(range(len(fields)), key=lengths.__getitem__)
 
     def spare_room() -> int:
         omission = len("…") if len(shortest_first) < layout.size else -spacing
         return room - omission - sum(len(fields[index][0]) + spacing for index in shortest_first)
 
     # Without room for every label and a few characters each, the longest fields go.
-    while shortest_first and spare_room() < sum(min(len(texts[i]), 3) for i in shortest_first):
+    while shortest_first and spare_room() < sum(min(lengths[i], 3) for i in shortest_first):
         shortest_first.pop()
 
+    texts = {}
     spare = spare_room()
     for rank, index in enumerate(shortest_first):
-        share = spare // (len(shortest_first) - rank)
-        if len(texts[index]) > share:
-            texts[index] = fit(fields[index][1], share)
+        texts[index] = fit(fields[index][1], spare // (len(shortest_first) - rank))
         spare -= len(texts[index])
     shown = [fields[index][0] + texts[index] for index in sorted(shortest_first)]
     return shown if len(shown) == layout.size else [*shown, "…"]

@@ -80,3 +80,14 @@ def test_a_full_text_has_a_line_for_each_item_and_is_bounded():
     cycle += [cycle] * 50
     for value in (cycle, [APPEND] * 1_000, "word " * 10_000, dict.fromkeys(range(10_000), cycle)):
         assert MAX_FULL_TEXT_LENGTH / 2 < len(full_text_of(value)) <= MAX_FULL_TEXT_LENGTH
+
+
+def test_objects_that_all_point_to_each_other_are_written_without_trying_every_path():
+    class Peer:
+        pass
+
+    peers = [Peer() for _ in range(8)]
+    for peer in peers:
+        vars(peer).update({f"peer{number}": other for number, other in enumerate(peers)})
+    assert text_of(peers[0]).startswith("Peer(peer0=Peer(")
+    assert MAX_FULL_TEXT_LENGTH / 2 < len(full_text_of(peers[0])) <= MAX_FULL_TEXT_LENGTH
