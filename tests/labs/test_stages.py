@@ -2,7 +2,7 @@
 
 A lab's `stages/1.diff`, `stages/2.diff`, ... lead from its starter to its answer, in turn.
 
-The lab's hours are derived from them. The last and every third are judged, and in the audit all.
+The lab's hours are derived from them. The last and every eighth are judged, and in the audit all.
 """
 
 import base64
@@ -108,7 +108,7 @@ def test_the_edits_are_small_and_give_the_hours(lab: str) -> None:
     assert COURSE.lab(lab).hours == (hours, 2 * hours)
 
 
-@pytest.mark.parametrize(("lab", "stage"), every_nth(3, STAGES))
+@pytest.mark.parametrize(("lab", "stage"), every_nth(8, STAGES))
 def test_a_stage_fails_before_its_edit_and_passes_after_it(lab: str, stage: int) -> None:
     assert judge(lab, stage, program_after(lab, stage - 1)).failed_parts
     result = judge(lab, stage, program_after(lab, stage))

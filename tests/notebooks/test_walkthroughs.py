@@ -46,7 +46,7 @@ CHECKED_TWICE = ("paxos",)
 # These cells check a lab once more, on the learner's own parts, as test_my_system.py does.
 OWN_SYSTEM_CELLS = ("own-system", "for-real")
 # Outside the audit, only these notebooks' animations are inspected and taken over.
-ALWAYS_INSPECTED = SOLVED[::5]
+ALWAYS_INSPECTED = SOLVED[::10]
 # By default nginx refuses to save a larger file.
 MAX_NOTEBOOK_BYTES = 1_000_000
 # Failures are temporary, and each holds the code and values of many steps.

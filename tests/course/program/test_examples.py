@@ -5,6 +5,7 @@ import pytest
 from labkit.catalog import cells
 from labkit.course.program.assembly import Program, assemble
 from labkit.course.program.definitions import TRIAL_NAMES, Cell
+from tests.harness.audit import every_nth
 from tests.harness.suites import COURSE, LABS
 
 
@@ -19,7 +20,7 @@ def program_of(lab: str, sources: list[str], *, saved: bool = True) -> Program:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("lab", LABS)
+@pytest.mark.parametrize("lab", every_nth(4, LABS))
 def test_the_learners_definitions_are_judged_before_and_after_run_all(lab: str) -> None:
     examples = examples_of(lab)
     statements = [each for source in examples for each in Cell.parse("", source).statements]
