@@ -1,12 +1,12 @@
 """The tasks and the problems of the unit "Paxos"."""
 
-from itertools import combinations
+from itertools import combinations, starmap
 
 import pytest
 
 from labkit import Cluster
 from labkit.authoring import Attempt
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.challenges import find_challenge
 from tests.harness.plays import NEXT, play
 from tests.harness.units import failures_with_other_seeds, judge, passes, rejection, rematch, solved
@@ -189,6 +189,74 @@ class Faithful(Faithful):
             return Refused(n=msg.n)
         return super().prepare(msg, sender)
 """
+WAITS_A_DAY_FOR_PROMISES = """
+import asyncio
+class Asking(Caller):
+    async def propose(self, n, wish):
+        try:
+            promises = await asyncio.wait_for(self.majority(Prepare(n=n), Promise), 86400)
+        except TimeoutError:
+            promises = []
+        reports = [(p.accepted_n, p.accepted_value) for p in promises if p.accepted_n]
+        _, value = max(reports, default=(0, wish))
+        await self.majority(Accept(n=n, value=value), Accepted)
+        return value
+"""
+WAITS_AN_HOUR_FOR_ACCEPTANCE = """
+import asyncio
+class Asking(Asking):
+    async def majority(self, question, kind):
+        try:
+            timeout = 3600 if kind is Accepted else None
+            return await asyncio.wait_for(super().majority(question, kind), timeout)
+        except TimeoutError:
+            return []
+"""
+COUNTS_A_DUPLICATE = """
+class Asking(Asking):
+    async def majority(self, question, kind):
+        for acceptor in ACCEPTORS:
+            self.send(acceptor, question)
+        replies = []
+        while len(replies) < 2:
+            msg, sender = await self.receive()
+            if type(msg) is kind:
+                replies.append(msg)
+        return replies
+"""
+FORGETS_OLD_PROPOSALS = """
+class Asking(Asking):
+    async def majority(self, question, kind):
+        replies = await super().majority(question, kind)
+        if kind is Accepted:
+            return replies
+        recent = [reply for reply in replies if reply.accepted_n > question.n - 1000]
+        return recent or [Promise(question.n, 0, None)]
+"""
+PROMISES_FOR_A_DAY = """
+class Faithful(Faithful):
+    def prepare(self, msg, sender):
+        self.after(86400, setattr, self, "promised", 0)
+        return super().prepare(msg, sender)
+"""
+REFUSES_A_LEAP = """
+class Faithful(Faithful):
+    def accept(self, msg, sender):
+        if msg.n < self.promised + 1000:
+            return super().accept(msg, sender)
+"""
+REPEATS_ITS_REQUESTS = """
+import asyncio
+class Asking(Asking):
+    async def majority(self, question, kind):
+        replies = asyncio.create_task(super().majority(question, kind))
+        for _ in range(20):
+            await asyncio.wait([replies], timeout=5)
+            if not replies.done() and kind is Promise:
+                for acceptor in ACCEPTORS:
+                    self.send(acceptor, question)
+        return await replies
+"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     (*asking("max(value for _, value in reports)"), ""),
@@ -201,14 +269,26 @@ LUCKY = [
     ("keep a promise", FAITHFUL.format(HIGHER, f"{NOT_LOWER} or msg.n < self.promised - 2"), ""),
     ("keep a promise", REFUSES_WITH_A_REPLY, "instead of ignoring it"),
 ]
+# Answers with rarer mistakes, such as a limit that the task does not have.
+RARELY_WRONG = [
+    ("ask first", WAITS_A_DAY_FOR_PROMISES, "before she has promises"),
+    ("ask first", WAITS_AN_HOUR_FOR_ACCEPTANCE, "no quorum has accepted"),
+    ("ask first", COUNTS_A_DUPLICATE, "quorum"),
+    ("ask first", FORGETS_OLD_PROPOSALS, "should propose"),
+    ("keep a promise", PROMISES_FOR_A_DAY, "and then"),
+    ("keep a promise", REFUSES_A_LEAP, "does not reply"),
+]
 OTHER_STYLES = [
     asking("reports[-1][1]"),
     ("keep a promise", FAITHFUL.format(HIGHER, NOT_LOWER)),
+    ("ask first", REPEATS_ITS_REQUESTS),
 ]
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(
+    ("step", "code", "expected"), [*every_nth(3, LUCKY), *starmap(in_audit, RARELY_WRONG)]
+)
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("paxos", step, code)
 

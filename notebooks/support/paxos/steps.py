@@ -5,8 +5,9 @@ The tasks: a proposer that asks first, and an acceptor that keeps its promise.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from itertools import combinations
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit import Trace
 from labkit.authoring import (
@@ -31,7 +32,7 @@ ACCEPTORS = ("alpha", "beta", "gamma")
 PROPOSERS = ("ann", "bob", "cho")
 WISHES = {"ann": (1, "left"), "bob": (2, "right"), "cho": (3, "middle")}  # as in the notebook
 OTHER_PROPOSERS = ("dora", "eve", "fay", "gia", "hana")
-VALUES = ("left", "right", "middle", "either side", "uphill", "as you like", "Left", "")
+VALUES = ("left", "right", "middle", "either side", "uphill", "as you like", "Left", "None", "")
 PROPOSE_CODE = "await self.majority(Accept(n=n, value=value), Accepted)"
 # The latencies of the links of Ann, Bob and Cho, in seconds. They put the proposers in this order.
 FAST_LATENCY = 0.01
@@ -40,10 +41,13 @@ SLOWEST_LATENCY = 1.0
 # For each run of the story: the acceptor that Bob misses, and whether Alpha is the last to reply to
 # Cho. With None or "slow", a run draws its proposals.
 STORIES = ((None, False), ("alpha", False), ("gamma", False), ("alpha", True), *[None] * 26, "slow")
-STALL_LATENCY = 100.0  # of the last proposer in the slow run: it outlasts one who stops waiting
+# In the slow run, each phase of the last proposer stalls for so many seconds. She is paused for the
+# second time, which therefore costs nothing even if she repeats her requests.
+STALL = 100.0
+LONG_PAUSE = 30 * 86400.0  # outlasts any timeout
 # The runs that check an acceptor. One of them is scripted, because random latencies rarely let an
 # Accept arrive before every Prepare.
-PROMISE_RUNS = ("at once",) * 7 + ("no prepare",) + ("any requests",) * 12
+PROMISE_RUNS = ("at once",) * 7 + ("no prepare",) + ("any requests",) * 8 + ("pauses",) * 4
 
 
 def one_by_one(s: Scenario) -> None:
@@ -54,7 +58,7 @@ def one_by_one(s: Scenario) -> None:
     """
     story = s.draw(story=STORIES)
     if story is None or isinstance(story, str):
-        _any_proposals(s, last_delay=STALL_LATENCY if story == "slow" else 0.0)
+        _any_proposals(s, is_last_slow=story == "slow")
         return
     missed_by_bob, is_alpha_last = story
     cluster = s.cluster
@@ -77,11 +81,22 @@ def one_by_one(s: Scenario) -> None:
 
 def _draw_numbers(s: Scenario, count: int, lowest: int = 1) -> list[int]:
     """Return increasing proposal numbers, which may be close together or far apart."""
-    span = s.random.choice([count, 30, 300])
+    span = s.random.choice([count, 30, 300, 100_000])
     return sorted(s.random.sample(range(lowest, lowest + span), count))
 
 
-def _any_proposals(s: Scenario, last_delay: float) -> None:
+def _stall(s: Scenario, proposer: str) -> None:
+    """Hold back a proposer's messages for longer than she would wait, if she had a timeout."""
+    s.cluster.link(proposer, clog=True)
+    s.wait(STALL)
+    s.cluster.pause(proposer)
+    s.wait(LONG_PAUSE)
+    s.cluster.resume(proposer)
+    s.wait(FAST_LATENCY)
+    s.cluster.link(proposer, clog=False)
+
+
+def _any_proposals(s: Scenario, *, is_last_slow: bool) -> None:
     """Other islanders propose in turn. All but the last may reach too few acceptors."""
     cluster = s.cluster
     cluster.start()
@@ -94,21 +109,27 @@ def _any_proposals(s: Scenario, last_delay: float) -> None:
         plans.append((s.random.choice(ACCEPTORS), s.random.sample(ACCEPTORS, 2)))
     plans[-1] = (plans[-1][0], list(ACCEPTORS))
 
+    proposers = OTHER_PROPOSERS[: len(plans)]
+    has_duplicates = s.draw(has_duplicates=(False, False, False, True))
+    for proposer, (late, _) in zip(proposers, plans, strict=True):
+        cluster.link(proposer, late, latency=SLOW_LATENCY)
+        if has_duplicates:
+            cluster.link(None, proposer, one_way=True, duplicate=1.0)
+
     numbers = _draw_numbers(s, len(plans))
-    for proposer, n, (late, reached) in zip(OTHER_PROPOSERS, numbers, plans, strict=False):
-        cluster.add(proposer, like="ann", peers=ACCEPTORS)
-        delay = last_delay if n == numbers[-1] else 0.0
-        patience = 1.0 + 2 * delay
-        for rank, acceptor in enumerate([*s.others(late, among=ACCEPTORS), late], start=1):
-            cluster.link(proposer, acceptor, latency=delay + rank * FAST_LATENCY)
+    for proposer, n, (_, reached) in zip(proposers, numbers, plans, strict=True):
+        is_slow = is_last_slow and proposer == proposers[-1]
+        proposes = s.sends("Accept")
         cluster.send(proposer, proposer, s.message("Wish", n=n, value=s.random.choice(VALUES)))
-        s.wait_until(
-            s.sends("Accept"), patience, may_time_out="the rules explain a missing proposal"
-        )
+        if is_slow and s.wait_until(s.sends("Prepare"), 1.0, may_time_out="a rule says why"):
+            _stall(s, proposer)
+        s.wait_until(proposes, 1.0, may_time_out="a rule says why")
         for accept in s.in_flight("Accept"):
             if accept.receiver not in reached:
                 s.drop(accept)
-        s.wait(patience)
+        if is_slow:
+            _stall(s, proposer)
+        s.wait(1.0)
 
 
 def all_at_once(s: Scenario) -> None:
@@ -122,12 +143,12 @@ def all_at_once(s: Scenario) -> None:
             longest_latency = s.random.choice([0.01, 0.05, 0.2])
             s.cluster.link(proposer, acceptor, latency=(0.001, longest_latency))
     s.wait(1.5)
-    if kind == "any requests":
-        _any_requests(s, s.random.choice(ACCEPTORS))
+    if kind != "at once":
+        _any_requests(s, s.random.choice(ACCEPTORS), pause=LONG_PAUSE if kind == "pauses" else 0.0)
 
 
-def _any_requests(s: Scenario, acceptor: str) -> None:
-    """Later proposals reach an acceptor, roughly in the order of their numbers, and over hours."""
+def _any_requests(s: Scenario, acceptor: str, pause: float) -> None:
+    """Later proposals reach an acceptor, roughly in the order of their numbers, with pauses."""
     requests = []
     for n in _draw_numbers(s, s.random.randint(2, 12), lowest=len(PROPOSERS) + 1):
         client = s.random.choice(OTHER_PROPOSERS)
@@ -138,7 +159,7 @@ def _any_requests(s: Scenario, acceptor: str) -> None:
     for position in sorted(range(len(requests)), key=delays.__getitem__):
         client, request = requests[position]
         s.call(client, acceptor, request, timeout=0.1)
-        s.wait(s.random.choice([0.0, 0.0, 3600.0]))
+        s.wait(s.random.choice([0.0, pause]))
 
 
 def _accept_without_prepare(s: Scenario) -> None:
@@ -161,6 +182,15 @@ def signs(past: Past) -> list[tuple[str, Any]]:
         for step in steps
         if step.changed.get("chosen") is not None
     ]
+
+
+def _first_promises(past: Past, proposer: str) -> list[Step]:
+    """Return the steps in which a proposer first has a promise from one and from two acceptors."""
+    steps: dict[str, Step] = {}
+    for step in past.steps(proposer):
+        if step.message and step.message.kind == "Promise":
+            steps.setdefault(step.message.sender, step)
+    return list(steps.values())[:2]
 
 
 def _quote(value: Any) -> str:
@@ -236,10 +266,9 @@ def _two_values(past: Past, step: Step) -> Violation | None:
     value = _quote(value)
     chosen = _quote(chosen)
     text = f"{first} puts up a sign that says {chosen}, and {node} puts up one that says {value}"
-    promises = [own for own in past.steps(node) if own.message and own.message.kind == "Promise"]
     evidence = [
         cite(step, f"{node} puts up a sign that says {value}", attribute="chosen"),
-        *(cite(promise, describe_step(promise)) for promise in promises[:2]),
+        *(cite(promise, describe_step(promise)) for promise in _first_promises(past, node)),
         past.cite(first, "chosen", f"{first} puts up a sign that says {chosen}"),
     ]
     return Violation(text, [node, first], _explain_proposal(past, node), evidence=evidence)
@@ -247,7 +276,7 @@ def _two_values(past: Past, step: Step) -> Violation | None:
 
 def _explain_proposal(past: Past, proposer: str) -> str:
     """Return a hint that is based on the promises that a proposer had when it proposed."""
-    promises = past.received(proposer, "Promise")[:2]
+    promises = [step.message for step in _first_promises(past, proposer) if step.message]
     reported_values = {
         promise["accepted_n"]: _quote(promise["accepted_value"])
         for promise in promises
@@ -294,40 +323,54 @@ def _value_after(promises: tuple[Envelope, ...], wish: str) -> str:
     return newest["accepted_value"] if newest["accepted_n"] else wish
 
 
-# This waits for the end, because two different signs show better what a wrong proposal does.
-@right_proposal.on_end
-def _find_wrong_proposal(past: Past) -> Violation | None:
-    for proposer, (n, wish) in _wishes(past).items():
-        for accept in past.sent(proposer, "Accept"):
-            received = past.received(proposer, "Promise")
-            promises = [promise for promise in received if (promise.delivered or 0) <= accept.time]
-            allowed = [
-                _value_after((first, second), wish)
-                for first, second in combinations(promises, 2)
-                if first.sender != second.sender
-            ]
-            if n == 1:  # No proposal can be older than this one.
-                allowed.append(wish)
-            if accept["n"] == n and accept["value"] in allowed:
-                continue
+def _check_proposal(past: Past, accept: Envelope) -> Violation | None:
+    """Hold a proposal against the promises that its proposer had when she made it."""
+    proposer = accept.sender
+    n, wish = _wishes(past)[proposer]
+    received = past.received(proposer, "Promise")
+    promises = [promise for promise in received if (promise.delivered or 0) <= accept.time]
+    allowed = [
+        _value_after((first, second), wish)
+        for first, second in combinations(promises, 2)
+        if first.sender != second.sender
+    ]
+    if n == 1:  # No proposal can be older than this one.
+        allowed.append(wish)
+    if accept["n"] == n and accept["value"] in allowed:
+        return None
 
-            proposal = f"proposes {_quote(accept['value'])} with number {accept['n']}"
-            text = f"{proposer} has number {n} and wishes for {_quote(wish)}, but {proposal}"
-            if allowed and accept["n"] == n:
-                text = f"{proposer} {proposal}, but should propose {_quote(allowed[0])}"
-            hint = _explain_proposal(past, proposer)
-            if not allowed and accept["n"] == n:
-                text = f"{proposer} {proposal} before she has promises from a quorum"
-                hint = "Promises can be slow. Without them, she cannot know what has been chosen"
-            if allowed and not any(promise["accepted_n"] for promise in promises):
-                hint = f"{proposer} was told of no accepted value, and so is free to choose"
-            evidence = [cite(accept, f"{proposer} {proposal}")]
-            evidence += [
-                cite(step, describe_step(step))
-                for step in past.steps(proposer)
-                if step.message in promises[:2]
-            ]
-            return Violation(text, [proposer], hint, evidence=evidence)
+    proposal = f"proposes {_quote(accept['value'])} with number {accept['n']}"
+    hint = _explain_proposal(past, proposer)
+    if accept["n"] != n:
+        text = f"{proposer} has number {n} and wishes for {_quote(wish)}, but {proposal}"
+    elif allowed:
+        text = f"{proposer} {proposal}, but should propose {_quote(allowed[0])}"
+    else:
+        text = f"{proposer} {proposal} before she has promises from a quorum"
+        hint = (
+            "Promises can be slow, and can arrive twice. Without those of two acceptors, she "
+            "cannot know what has been chosen"
+        )
+    if allowed and not any(promise["accepted_n"] for promise in promises):
+        hint = f"{proposer} was told of no accepted value, and so is free to choose"
+    evidence = [cite(accept, f"{proposer} {proposal}")]
+    evidence += [cite(step, describe_step(step)) for step in _first_promises(past, proposer)]
+    return Violation(text, [proposer], hint, evidence=evidence)
+
+
+@right_proposal.on_send("Accept")
+def _find_wrong_proposal(past: Past, accept: Envelope) -> Violation | None:
+    if accept.sender not in OTHER_PROPOSERS:
+        return None
+    return _check_proposal(past, accept)
+
+
+# The story waits for the end, because two different signs show better what a wrong proposal does.
+@right_proposal.on_end
+def _find_wrong_proposal_in_story(past: Past) -> Violation | None:
+    for accept in past.sent(kind="Accept"):
+        if accept.sender in _wishes(past) and (violation := _check_proposal(past, accept)):
+            return violation
     return None
 
 
@@ -436,50 +479,84 @@ right_replies = Rule(
 )
 
 
-@right_replies.on_end
-def _find_wrong_reply(past: Past) -> Violation | None:
-    for acceptor in ACCEPTORS:
-        promised = 0
-        accepted = (0, None)
-        earlier: list[Step] = []  # the step in which it has promised `promised`
-        for step in past.steps(acceptor):
-            request = step.message
-            if request is None or request.kind not in ("Prepare", "Accept"):
-                continue
-            is_due = request["n"] > promised or (request.kind, request["n"]) == ("Accept", promised)
-            mistake = _reply_mistake(past, request, accepted, is_due=is_due)
-            if step.sent and not is_due:
-                mistake = (
-                    f"replies with {step.sent[0].kind} to {request.kind} number {request['n']}, "
-                    "instead of ignoring it"
+class _Request(NamedTuple):
+    """A request, with the state in which a correct acceptor would receive it."""
+
+    message: Envelope
+    is_due: bool  # whether that acceptor would reply
+    promised: int
+    accepted: tuple[int, str | None]
+    steps: list[Step]  # in which it receives this request, and the last one that was due
+
+    @property
+    def reply_kind(self) -> str:
+        return "Promise" if self.message.kind == "Prepare" else "Accepted"
+
+    def lacks_reply(self, past: Past) -> bool:
+        replies = past.sent(self.message.receiver, self.reply_kind, to=self.message.sender)
+        return self.is_due and all(reply["n"] != self.message["n"] for reply in replies)
+
+    def violation(self, mistake: str) -> Violation:
+        acceptor = self.message.receiver
+        text = f"{acceptor}'s highest number so far is {self.promised}, but it {mistake}"
+        evidence = [cite(step, describe_step(step)) for step in self.steps]
+        return Violation(text, [acceptor], evidence=evidence)
+
+
+def _requests(past: Past, acceptor: str) -> Iterator[_Request]:
+    promised = 0
+    accepted = (0, None)
+    earlier: list[Step] = []
+    for step in past.steps(acceptor):
+        message = step.message
+        if message is None or message.kind not in ("Prepare", "Accept"):
+            continue
+        is_due = message["n"] > promised or (message.kind, message["n"]) == ("Accept", promised)
+        yield _Request(
+            message, is_due=is_due, promised=promised, accepted=accepted, steps=[step, *earlier]
+        )
+        if is_due:
+            promised = message["n"]
+            earlier = [step]
+            if message.kind == "Accept":
+                accepted = (message["n"], message["value"])
+
+
+@right_replies.on_send()
+def _find_wrong_reply(past: Past, reply: Envelope) -> Violation | None:
+    if reply.sender not in ACCEPTORS:
+        return None
+    for request in _requests(past, reply.sender):
+        if request.message is not reply.cause:
+            if request.lacks_reply(past):
+                return None  # That is the first mistake, and the end of the run reports it.
+            continue
+        if not request.is_due:
+            return request.violation(
+                f"replies with {reply.kind} to {request.message.kind} number "
+                f"{request.message['n']}, instead of ignoring it"
+            )
+        if reply.kind == "Promise":
+            reported = (reply["accepted_n"], reply["accepted_value"])
+            if reported != request.accepted:
+                return request.violation(
+                    f"reports {reported} as its last accepted proposal, instead of "
+                    f"{request.accepted}"
                 )
-            if mistake:
-                text = f"{acceptor}'s highest number so far is {promised}, but it {mistake}"
-                evidence = [cite(cited, describe_step(cited)) for cited in (step, *earlier)]
-                return Violation(text, [acceptor], evidence=evidence)
-            if is_due:
-                promised = request["n"]
-                earlier = [step]
-                if request.kind == "Accept":
-                    accepted = (request["n"], request["value"])
     return None
 
 
-def _reply_mistake(
-    past: Past, request: Envelope, accepted: tuple[int, str | None], *, is_due: bool
-) -> str:
-    """Say what is wrong with the reply to a request, given the last accepted proposal."""
-    kind = "Promise" if request.kind == "Prepare" else "Accepted"
-    sent = past.sent(request.receiver, kind, to=request.sender, since=request.delivered or 0.0)
-    reply = next((reply for reply in sent if reply["n"] == request["n"]), None)
-    if (reply is not None) != is_due:
-        verb = "does not reply" if is_due else "replies"
-        return f"{verb} with {kind} to {request.kind} number {request['n']}"
-    if reply is not None and kind == "Promise":
-        reported = (reply["accepted_n"], reply["accepted_value"])
-        if reported != accepted:
-            return f"reports {reported} as its last accepted proposal, instead of {accepted}"
-    return ""
+@right_replies.on_end
+def _find_missing_reply(past: Past) -> Violation | None:
+    for acceptor in ACCEPTORS:
+        for request in _requests(past, acceptor):
+            message = request.message
+            if request.lacks_reply(past):
+                return request.violation(
+                    f"does not reply with {request.reply_kind} to {message.kind} number "
+                    f"{message['n']}"
+                )
+    return None
 
 
 def report_signs(trace: Trace) -> str:
@@ -506,7 +583,8 @@ STEPS = (
             points=1,
             scenario=one_by_one,
             rules=(only_what_is_chosen, one_value, highest_succeeds, right_proposal),
-            roles=dict.fromkeys(ACCEPTORS, "Reporting") | dict.fromkeys(PROPOSERS, "Asking"),
+            roles=dict.fromkeys(ACCEPTORS, "Reporting")
+            | dict.fromkeys((*PROPOSERS, *OTHER_PROPOSERS), "Asking"),
         ),
         report_signs,
         seeds=range(len(STORIES)),
