@@ -1,12 +1,14 @@
 """The problems of the unit "Leader election and leases"."""
 
+from itertools import starmap
+
 import pytest
 
 from labkit import Cluster, Node
 from labkit.authoring.exercise import builder
 from labkit.catalog import import_file
 from labkit.course.notebook.steps import find_step
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import NEXT, play
 from tests.harness.suites import COURSE
 from tests.harness.units import failures_with_other_seeds, judge, passes, rejection, rematch, solved
@@ -112,6 +114,74 @@ class Fenced(Trusting):
             return super().store(msg, sender)
 """
 NEWEST = "msg.token >= max(self.tokens)"
+RECOVERS_LATE = """
+def rush_hour(cluster):
+    cluster.link("n4", "n5", latency=1.8)
+    cluster.run(0.3)
+    cluster.link("n4", "n5", latency=None)
+"""
+LEAVES_THE_LINK_SLOW = """
+def rush_hour(cluster):
+    cluster.link("n4", "n5", latency=0.035)
+    cluster.run(0.3)
+    cluster.link("n4", "n5", latency=0.029)
+"""
+RESTORES_ONE_DIRECTION = """
+def rush_hour(cluster):
+    cluster.link("n4", "n5", latency=0.032)
+    cluster.run(0.3)
+    cluster.link("n4", "n5", latency=None, one_way=True)
+"""
+FENCES_FOR_A_DAY = """
+class Fenced(Fenced):
+    fetched_at = 0
+
+    def fetch(self, msg, sender):
+        self.fetched_at = self.now
+        return super().fetch(msg, sender)
+
+    def store(self, msg, sender):
+        if self.now > self.fetched_at + 86400:
+            self.highest = msg.token
+        return super().store(msg, sender)
+"""
+FENCES_RECENT_TOKENS = """
+class Fenced(Fenced):
+    def store(self, msg, sender):
+        if msg.token not in range(self.highest - 1000, self.highest):
+            return Trusting.store(self, msg, sender)
+"""
+SERVES_A_HUNDRED_RETRIES = """
+class Fenced(Fenced):
+    count = 0
+
+    def fetch(self, msg, sender):
+        self.count = 1 if msg.token > self.highest else self.count + 1
+        if self.count <= 100:
+            return super().fetch(msg, sender)
+"""
+REPLIES_TO_ANOTHER_REQUEST = """
+class Fenced(Fenced):
+    def fetch(self, msg, sender):
+        self.highest = max(self.highest, msg.token)
+        return Fetched(request=1, token=msg.token, value=self.value)
+"""
+CLEARS_THE_LIST_ON_FETCH = """
+class Fenced(Fenced):
+    saved = ()
+
+    def fetch(self, msg, sender):
+        self.highest = max(self.highest, msg.token)
+        self.saved = self.value or self.saved
+        self.value = []
+        return Fetched(request=msg.request, token=msg.token, value=list(self.saved))
+"""
+SLOWS_ONE_DIRECTION = """
+def rush_hour(cluster):
+    cluster.link("n5", "n4", latency=0.5, one_way=True)
+    cluster.run(2.0)
+    cluster.link("n4", "n5", latency=0.01)
+"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     ("fence off", FENCED.format("msg.token >= 2 or 2 not in self.tokens"), ""),
@@ -124,13 +194,27 @@ LUCKY = [
     ("fence off", FENCED.format("msg.token + 1 not in self.tokens"), ""),
     ("fence off", FENCED.format("msg.token == max(self.tokens, key=str)"), ""),
 ]
+# Answers with rarer mistakes, such as a limit that the task does not have.
+RARELY_WRONG = [
+    ("rush hour", RECOVERS_LATE, "has not recovered"),
+    ("rush hour", LEAVES_THE_LINK_SLOW, "still slower"),
+    ("rush hour", RESTORES_ONE_DIRECTION, "still slower"),
+    ("fence off", FENCES_FOR_A_DAY, "is accepted after"),
+    ("fence off", FENCES_RECENT_TOKENS, "is accepted after"),
+    ("fence off", SERVES_A_HUNDRED_RETRIES, "no reply to its Fetch"),
+    ("fence off", REPLIES_TO_ANOTHER_REQUEST, "but the reply has"),
+    ("fence off", CLEARS_THE_LIST_ON_FETCH, "disappears"),
+]
 OTHER_STYLES = [
     ("fence off", FENCED.format(NEWEST)),
+    ("rush hour", SLOWS_ONE_DIRECTION),
 ]
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(
+    ("step", "code", "expected"), [*every_nth(3, LUCKY), *starmap(in_audit, RARELY_WRONG)]
+)
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("elections-and-leases", step, code)
 

@@ -31,6 +31,8 @@ from .animations import draw_timeout, leader_label, tag_election
 from .challenges import describe_storage
 
 FIRST_ELECTION_SECONDS = 0.5  # seconds after which the first election is over
+RECOVERY_SECONDS = 1.0
+USUAL_LATENCY = 0.025  # seconds that a message takes at most, as the text says
 
 
 def _check_only_one_link_was_slowed(past: Past) -> None:
@@ -46,6 +48,20 @@ def _check_only_one_link_was_slowed(past: Past) -> None:
     names_both_ends = all(None not in link for link in links)
     assert len(links) == 1 and names_both_ends, (
         "Change only one link, and name both of its servers."
+    )
+
+
+def _is_link_restored(past: Past) -> bool:
+    """Return whether the last latency that each direction was given is a usual one."""
+    latencies = {}
+    for fault in past.faults:
+        latencies[fault.node, fault.peer] = fault.data.get("latency")
+        if not fault.data.get("one_way"):
+            latencies[fault.peer, fault.node] = fault.data.get("latency")
+    # Whether a drawn latency was too long shows in the shop's recovery.
+    return not any(
+        isinstance(latency, int | float) and latency > USUAL_LATENCY
+        for latency in latencies.values()
     )
 
 
@@ -74,13 +90,19 @@ def check_slow_link(find: Callable[[str], Any]) -> tuple[str, Trace]:
         f"{role_changes[0].node} started an election, but did not become a leader. Did a higher "
         "server answer it in time?"
     )
-    recovered = (
-        rivals[-1].time < rush_hour_end + 1.0 and past.state[rivals[-1].node]["role"] != "leader"
+    deadline = rush_hour_end + RECOVERY_SECONDS
+    recovered = not any(
+        step.node != "n5" and "leader" in (step.before["role"], step.after["role"])
+        for step in past.steps(since=deadline)
     )
     assert recovered, (
         "There were two leaders, but the shop has not recovered a second later. Do you restore "
         "the link, and is its latency well under a second? Messages that are already in flight "
         "stay slow."
+    )
+    assert _is_link_restored(past), (
+        "There were two leaders, but the link is still slower than usual at the end. Restore it "
+        "in both directions, with `latency=None`."
     )
 
     first_rival = rivals[0]
@@ -123,11 +145,13 @@ SLOW_LINK = Focus(
 # For each seed, the order in which the workers' requests reach the storage server. A digit names a
 # worker, whose first request is its Fetch and whose second is its Store.
 ARRIVALS = ("1122", "1221", "1212", "2112", "2121", "2211", "122")
-RUNS = (*ARRIVALS, "lost reply", *["any leases"] * 22)
+RUNS = (*ARRIVALS, "lost reply", *["any leases"] * 16, *["pauses"] * 5, "long outage")
 OTHER_WORKERS = ("w3", "w4", "w5")
 CUSTOMERS = ("Ann", "Bob", "Cho", "Dora", "Eve", "Al", "Zoe", "Maximilian")
 LATENCY = 0.01  # seconds
 CLOCK_RATE = 0.02  # of the workers
+LONG_PAUSE = 30 * 86400.0  # seconds; outlasts a fence that expires
+MANY_RETRIES = 110  # of each request in a long outage; outlasts a server that limits them
 
 
 def _lose_first_reply(cluster: Cluster) -> None:
@@ -154,19 +178,31 @@ def _lease(s: Scenario, token: int, customer: str) -> Iterator[None]:
         yield
 
 
-def _any_leases(s: Scenario) -> None:
+def _long_outage(s: Scenario) -> None:
+    """A worker repeats each of its requests many times, because the replies are lost."""
+    s.crash("w1", "w2")
+    s.cluster.client("w3")
+    s.cluster.link("storage", "w3", one_way=True, loss=1.0)
+    requests = (s.message("Fetch", request=1, token=1), s.message("Store", token=1, value=["Ann"]))
+    for message in requests:
+        for _ in range(MANY_RETRIES):
+            s.call("w3", "storage", message, timeout=0.05)
+
+
+def _any_leases(s: Scenario, pause: float) -> None:
     """The requests of several leases overlap. Other leases have ended without any request."""
     s.crash("w1", "w2")
     count = s.random.randint(2, len(CUSTOMERS))
     first_token = s.random.choice([1, 7, 97, 996])
-    tokens = sorted(s.random.sample(range(first_token, first_token + count + 3), count))
+    span = s.random.choice([count + 3, count + 3, 100_000])
+    tokens = sorted(s.random.sample(range(first_token, first_token + span), count))
     customers = s.random.sample(CUSTOMERS, count)
     leases = [_lease(s, *lease) for lease in zip(tokens, customers, strict=True)]
     while leases:
         lease = s.random.choice(leases[:3])
         if next(lease, "over") == "over":
             leases.remove(lease)
-        s.wait(s.random.choice([0.0, 0.0, 3600.0]))
+        s.wait(s.random.choice([0.0, pause]))
 
 
 def late_requests(s: Scenario) -> None:
@@ -178,8 +214,11 @@ def late_requests(s: Scenario) -> None:
     cluster = s.cluster
     cluster.link(latency=LATENCY)
     run = s.draw(run=RUNS)
-    if run == "any leases":
-        _any_leases(s)
+    if run in ("any leases", "pauses"):
+        _any_leases(s, pause=LONG_PAUSE if run == "pauses" else 0.0)
+        return
+    if run == "long outage":
+        _long_outage(s)
         return
     for client, worker in (("Ann", "w1"), ("Bob", "w2")):
         cluster.clock(worker, rate=CLOCK_RATE)
@@ -200,6 +239,18 @@ def late_requests(s: Scenario) -> None:
 no_lost_order = Rule(
     "No lost update", "An order never disappears from the list, and no stale write is accepted."
 )
+
+
+@no_lost_order.on_change("value")
+def _find_loss_without_write(past: Past, step: Step) -> Violation | None:
+    if step.node != "storage" or (step.message and step.message.kind == "Store"):
+        return None
+    for name in step.before.get("value") or ():
+        if name not in (step.after["value"] or ()):
+            text = f"{name}'s order disappears from the list, in a step that serves no Store"
+            evidence = [cite(step, describe_step(step), attribute="value")]
+            return Violation(text, ["storage"], diagnosis="no-write", evidence=evidence)
+    return None
 
 
 @no_lost_order.on_change("value")
@@ -276,6 +327,28 @@ def _find_rejected_worker(past: Past) -> Violation | None:
                 f"{request.kind} reaches it"
             )
             return Violation(text, [worker, "storage"], hint, request.kind, evidence=evidence)
+    return None
+
+
+@newest_gets_through.on_send("Fetched", "Stored")
+def _find_unmatched_reply(past: Past, reply: Envelope) -> Violation | None:
+    request = reply.cause
+    if request is None or reply.step is None:
+        return None
+    for field in ("request", "token"):
+        if field not in request.fields or field not in reply.fields:
+            continue
+        if reply[field] != request[field]:
+            text = (
+                f"{request.sender}'s {request.kind} has `{field}={request[field]}`, but the reply "
+                f"has `{field}={reply[field]}`"
+            )
+            hint = (
+                "A worker recognises its reply by these fields. To serve a request, return "
+                f"`super().{request.kind.lower()}(...)`. To reject it, return nothing"
+            )
+            evidence = [cite(reply.step, describe_step(reply.step))]
+            return Violation(text, ["storage"], hint, "unmatched", evidence=evidence)
     return None
 
 
