@@ -1,9 +1,11 @@
 """The tasks, the claims and the problems of the unit shards."""
 
+from itertools import starmap
+
 import pytest
 
 from labkit import Cluster
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import NEXT, play
 from tests.harness.units import (
     failures_with_other_seeds,
@@ -164,7 +166,7 @@ class Mover(Server):
 """
 
 
-def mover(attempts=999, things="things", timeout=0.05, basket="self.basket or msg.things"):
+def mover(attempts=10**9, things="things", timeout=0.05, basket="self.basket or msg.things"):
     return "one owner", MOVER.format(
         attempts=attempts, things=things, timeout=timeout, basket=basket
     )
@@ -182,6 +184,71 @@ class Mover(Mover):
             except TimeoutError:
                 pass
 """
+NUMBERS_THE_SERVERS = """
+met = []
+def tokens(server):
+    if server not in met:
+        met.append(server)
+    return [position(f"{met.index(server)}/{index}") for index in range(100)]
+"""
+TRIES_FOR_A_DAY = """
+import asyncio
+class Mover(Mover):
+    async def hand_over(self, msg, sender):
+        try:
+            await asyncio.wait_for(super().hand_over(msg, sender), 86400)
+        except TimeoutError:
+            pass
+"""
+SERVES_AGAIN_AFTER_THE_ACK = """
+class Mover(Mover):
+    async def hand_over(self, msg, sender):
+        await super().hand_over(msg, sender)
+        await self.sleep(0.2)
+        self.basket = []
+"""
+SERVES_BEFORE_THE_HANDOVER = """
+class Mover(Mover):
+    def add(self, msg, sender):
+        if self.id == "new" and self.basket is None:
+            self.early = [*getattr(self, "early", []), msg.thing]
+            return Added()
+        return super().add(msg, sender)
+
+    def take_over(self, msg, sender):
+        self.basket = list({*msg.things, *getattr(self, "early", []), *(self.basket or [])})
+        return Ack()
+"""
+IGNORES_COPIES_FOR_AN_HOUR = """
+class Mover(Mover):
+    def take_over(self, msg, sender):
+        if self.basket is None or self.now > self.taken_at + 3600:
+            self.basket = msg.things
+            self.taken_at = self.now
+        return Ack()
+"""
+RESENDS_BY_TIMER = """
+class Mover(Server):
+    def hand_over(self, msg, sender):
+        self.things, self.basket = self.basket, None
+        self.attempts = 0
+        self.resend()
+
+    def resend(self):
+        if self.things is not None:
+            self.send("new", Basket(things=self.things))
+            self.attempts += 1
+            self.after(min(0.01 * 2**self.attempts, 10), self.resend)
+
+    def take_over(self, msg, sender):
+        if self.basket is None:
+            self.basket = msg.things
+        self.send(sender, Ack())
+
+    @on(Ack)
+    def stop(self, msg, sender):
+        self.things = None
+"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     ("fair shares", TOKENS.format("position(f'{server}-{i}')", 20), "more go wrong"),
@@ -189,20 +256,35 @@ LUCKY = [
     ("fair shares", TOKENS.format("position(f'{server[:8]}/{i}')", 100), "more go wrong"),
     (*mover(things="list(range(1, len(things) + 1))"), "missing at new"),
     ("fair shares", TOKENS.format("hash((server, i)) % 2**20 / 2**20", 100), "between processes"),
-    (*mover(attempts="999 if things else 0"), "new has no basket"),
+    (*mover(attempts="10**9 if things else 0"), "new has no basket"),
     (*mover(basket="(self.basket or []) + msg.things"), "more often"),
     ("one owner", TRIES_A_HUNDRED_TIMES, "new has no basket"),
+]
+# Answers with rarer mistakes, such as a limit that the task does not have.
+RARELY_WRONG = [
+    ("fair shares", NUMBERS_THE_SERVERS, "earlier calls"),
+    ("one owner", TRIES_FOR_A_DAY, "new has no basket"),
+    ("one owner", SERVES_AGAIN_AFTER_THE_ACK, "its own copy grew"),
+    ("one owner", SERVES_BEFORE_THE_HANDOVER, "before it has received"),
+    ("one owner", IGNORES_COPIES_FOR_AN_HOUR, "missing at new"),
+    ("fair shares", TOKENS.format("position(f'{server.lower()}/{i}')", 100), "more go wrong"),
+    ("fair shares", TOKENS.format("position(f'{server[:64]}/{i}')", 100), "more go wrong"),
+    (*mover(attempts=1000), "new has no basket"),
+    (*mover(attempts=10, timeout=2), "new has no basket"),
 ]
 OTHER_STYLES = [
     ("fair shares", TOKENS.format("position(server + str(i))", 100)),
     mover(timeout=1.0, basket="sorted({*msg.things, *(self.basket or ())})"),
     mover(timeout="0.05 * 2**_"),
     ("fair shares", SEEDED_AND_CACHED),
+    ("one owner", RESENDS_BY_TIMER),
 ]
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(
+    ("step", "code", "expected"), [*every_nth(3, LUCKY), *starmap(in_audit, RARELY_WRONG)]
+)
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("shards", step, code)
 

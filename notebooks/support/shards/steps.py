@@ -8,6 +8,7 @@ from __future__ import annotations
 import random
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from itertools import count
 from typing import Any
 from unittest.mock import patch
 
@@ -27,11 +28,15 @@ from labkit.authoring import (
     cite_stall,
     describe_step,
 )
+from labkit.explore import Until
 
 from .ring import make_ring, shares
 
 STORY_SHOP = ("n1", "n2", "n3", "n4", "n5")  # The last server of a shop is the new one.
-NAME_PATTERNS = ("n{}", "10.0.0.{}", "basket-server-europe-west-{}", "{}.shop.example.org")
+LONG_NAME = "baskets.production.europe-west.cluster.internal.shop.example.org"
+NAME_PATTERNS = ("n{}", "10.0.0.{}", f"{LONG_NAME}:{{}}", f"{{}}.{LONG_NAME}")
+# These names become equal if they are tidied up, or reduced to ASCII.
+LOOKALIKES = ("db-a", "DB-A", "db_a", "db.a", "db a", "dba", "db-α", "db-β")
 CITIES = ("oslo", "rome", "lima", "cairo", "tokyo", "kyoto", "paris", "quito", "riga", "são paulo")
 SHOPS = 200
 # With 64 tokens, about one shop in 5,000 is unfair by chance. With 20 tokens, one in 14 is.
@@ -45,12 +50,14 @@ ROUND_TRIP = 0.1  # seconds; twice as long as any
 LOSS = 0.3
 # For each run, how many baskets and then how many replies are lost in a row, besides those that
 # chance loses. The first run is the story's, and the others draw Ann's items.
-LOSSES = ((0, 0), (0, 1), (1, 0), (0, 3), (2, 2), (120, 0), (0, 12), (0, 0), (1, 1), (3, 5))
-# After so many seconds, an outage goes on only while the attempts are at most `LONGEST_GAP` apart.
-# So a sender that backs off, or has a very long timeout, loses fewer messages.
-OUTAGE = 6.0
-LONGEST_GAP = 1.1
-HANDOVER_TIMEOUT = 20.0  # seconds that the handover may take after an outage
+LOSSES = ((0, 0), (0, 1), (1, 0), (0, 3), (2, 2), (1, 1), (0, 0), (3, 5), (0, 25), (1001, 0))
+# An outage ends early if no attempt is made for so many seconds. So a sender whose timeouts grow
+# without limit loses fewer messages.
+LONGEST_GAP = 11.0
+LONG_OUTAGE = 10  # losses in a row, after which the outage also lasts for `LONG_PAUSE`
+LONG_PAUSE = 30 * 86400.0  # seconds; outlasts any deadline
+HANDOVER_TIMEOUT = 25.0  # seconds that the handover may take after an outage
+MAX_REFUSALS = 20  # of one item, after which Ann waits for the handover, to keep the run short
 
 
 def _check_tokens_of(server: str, tokens: Callable[[str], Any]) -> list[float]:
@@ -79,9 +86,12 @@ def _check_tokens_of(server: str, tokens: Callable[[str], Any]) -> list[float]:
 
 
 class _UnseenName(str):
-    """A server's name that no dict or cache recognizes, as on a node that has not met it yet."""
+    """A server's name that no dict, list or cache recognizes, as on a node that has not met it."""
 
     __slots__ = ()
+
+    def __eq__(self, other: object) -> bool:
+        return self is other
 
     def __hash__(self) -> int:
         return ~super().__hash__()
@@ -95,7 +105,7 @@ def _hash_of_another_process(value: Any) -> int:
 
 def _draw_shops(rng: random.Random) -> list[Sequence[str]]:
     """Return the story's shop and others, each of which has names of one kind."""
-    kinds: list[Sequence[str]] = [CITIES]
+    kinds: list[Sequence[str]] = [CITIES, LOOKALIKES]
     for pattern in NAME_PATTERNS:
         kinds.append([pattern.format(number) for number in rng.sample(range(1, 256), 25)])
     return [STORY_SHOP, *(rng.sample(rng.choice(kinds), 5) for _ in range(SHOPS - 1))]
@@ -132,7 +142,8 @@ def check_tokens(find: Callable[[str], Any], rng: random.Random) -> str:
             if problem not in problems:
                 problems.append(problem)
         assert len(problems) <= UNLUCKY_SHOPS, (
-            f"{problems[0]}. Bad luck may spoil {UNLUCKY_SHOPS} of {SHOPS} shops, but more go wrong"
+            f"{min(problems, key=len)}. Bad luck may spoil {UNLUCKY_SHOPS} of {SHOPS} shops, but "
+            "more go wrong"
         )
     return (
         f"In {SHOPS - len(problems)} of {SHOPS} shops, every server owns {MIN_SHARE:.0%} to "
@@ -140,25 +151,41 @@ def check_tokens(find: Callable[[str], Any], rng: random.Random) -> str:
     )
 
 
-def _ann(s: Scenario, things: Sequence[int]) -> Activity:
+def _ann(s: Scenario, things: Sequence[int], first_server: str) -> Activity:
     """Add items as the notebook's Ann does, but with a pause after a refusal."""
-    servers = ["old", "new"]
+    servers = ["old", "new"] if first_server == "old" else ["new", "old"]
     for thing in things:
-        while True:
+        for refusals in count():
             add = yield s.invoke("ann", servers[0], "Add", thing=thing, timeout=0.1)
             if type(add.reply).__name__ == "Added":
                 break
             servers.reverse()
             yield 0.02
+            if refusals >= MAX_REFUSALS:
+                yield Until(lambda: _has_arrived(s), timeout=2 * LONG_PAUSE)
 
 
-def _lose_in_a_row(s: Scenario, sender: str, receiver: str, count: int) -> None:
+def _has_arrived(s: Scenario) -> bool:
+    return s.state("new")["basket"] is not None
+
+
+def _let_a_long_time_pass(s: Scenario) -> None:
+    """Pause everybody meanwhile, so that the time costs nothing."""
+    s.hold_activities(until=s.now + LONG_PAUSE)
+    for server in ("old", "new"):
+        s.cluster.pause(server)
+    s.wait(LONG_PAUSE)
+    for server in ("old", "new"):
+        s.cluster.resume(server)
+
+
+def _lose_in_a_row(s: Scenario, sender: str, receiver: str, losses: int) -> None:
     """Lose the next messages on a link that loses all, and then let it lose only some."""
-    end = s.now + OUTAGE
-    for _ in range(count):
+    for lost in range(losses):
         sends = s.sends(where=lambda sent: (sent.sender, sent.receiver) == (sender, receiver))
-        patience = max(LONGEST_GAP, end - s.now)
-        if not s.wait_until(sends, patience, may_time_out="any timeout is allowed"):
+        if lost == LONG_OUTAGE:
+            _let_a_long_time_pass(s)
+        if not s.wait_until(sends, LONGEST_GAP, may_time_out="any timeout is allowed"):
             break
     s.cluster.link(sender, receiver, one_way=True, loss=LOSS)
 
@@ -167,8 +194,9 @@ def moving_day(s: Scenario) -> None:
     """Move the basket over a lossy link while Ann shops, and then switch the old server off."""
     run = s.draw(run=range(len(LOSSES)))
     lost_baskets, lost_replies = LOSSES[run]
-    things = s.random.sample(range(-5, 35), s.random.randint(5, 40))
+    *things, last_thing = s.random.sample(range(-5, 35), s.random.randint(5, 40))
     order_time = s.draw(order_time=(s.random.uniform(0.1, 0.6), 0.0))  # Then the basket is empty.
+    first_server = s.draw(first_server=("old", "old", "new"))
     if run == 0:
         things = list(range(1, BASKET_ITEMS + 1))
         order_time = 0.5
@@ -176,7 +204,7 @@ def moving_day(s: Scenario) -> None:
     s.cluster.link("new", "old", one_way=True, loss=1.0 if lost_replies else LOSS)
     s.cluster.client("boss")
     s.cluster.link("boss", "old", latency=0.001)  # An order at once arrives before the first item.
-    shopping = s.spawn(_ann(s, things))
+    shopping = s.spawn(_ann(s, things, first_server))
     s.wait(order_time)
     s.invoke("boss", "old", "HandOver")
     _lose_in_a_row(s, "old", "new", lost_baskets)
@@ -184,16 +212,26 @@ def moving_day(s: Scenario) -> None:
     s.wait(0.5)
     s.cluster.link("old", "new", loss=0.0)  # so that no seed can lose every attempt
     s.wait(1.5)
-    s.wait_until(
-        lambda: s.state("new")["basket"] is not None,
-        HANDOVER_TIMEOUT,
-        may_time_out="a rule says why",
-    )
+    s.wait_until(lambda: _has_arrived(s), HANDOVER_TIMEOUT, may_time_out="a rule says why")
+    if run > 0 and s.join(shopping, 5.0, may_time_out="a rule says why"):
+        shopping = s.spawn(_ann(s, [last_thing], "old"))  # Does old still turn her away?
+        s.wait(ROUND_TRIP)
     s.crash("old")
     s.join(shopping, 5.0, may_time_out="a rule says why")
 
 
-one_owner = Rule("Single owner", "Once a server has sent the basket, its own copy does not grow.")
+one_owner = Rule(
+    "Single owner", "new accepts no item before the handover, and old none after it has begun."
+)
+
+
+@one_owner.on_send("Added")
+def _find_write_before_handover(past: Past, added: Envelope) -> Violation | None:
+    if added.sender != "new" or past.received("new", sender="old"):
+        return None
+    text = "new accepts an item before it has received anything from old"
+    hint = "For all that new knows, old still owns the basket. Until it arrives, reply `NotOwner()`"
+    return Violation(text, ["new"], hint, "early", evidence=[cite(added, "new accepts an item")])
 
 
 @one_owner.on_change("basket")
@@ -253,6 +291,8 @@ handover_completes = Rule("Progress", "The handover completes, and new has every
 
 @handover_completes.on_send("Basket")
 def _find_endless_retries(past: Past, message: Envelope) -> Violation | None:
+    if len(past.received("new", "Basket")) < MAX_ATTEMPTS:  # saves time during an outage
+        return None
     transfers = past.sent("old") + past.sent("new")
     last_loss = max((transfer.time for transfer in transfers if transfer.dropped), default=0.0)
     baskets = past.sent("old", "Basket")
