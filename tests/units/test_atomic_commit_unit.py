@@ -1,13 +1,13 @@
 """The guarantees and the problems of the unit atomic-commit."""
 
-from itertools import product
+from itertools import product, starmap
 
 import pytest
 
 from labkit import Cluster
 from labkit.checkers import Past
 from labkit.protocols.three_phase_commit import Coordinator, Participant
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import NEXT, play
 from tests.harness.units import (
     failures_with_other_seeds,
@@ -208,6 +208,44 @@ class TwoPhaseAgency(Agency):
             commit = False
         self.broadcast(Decision(trip=trip, commit=commit))
 """
+ABORTS_AFTER_A_DAY = """
+class TwoPhaseAgency(TwoPhaseAgency):
+    async def call(self, to, msg, *, timeout):
+        try:
+            return await super().call(to, msg, timeout=86400)
+        except TimeoutError:
+            return No()
+"""
+CANCELS_AFTER_COMMITTING = """
+class TwoPhaseAgency(TwoPhaseAgency):
+    async def arrange(self, trip):
+        await super().arrange(trip)
+        await self.sleep(0.1)
+        self.broadcast(Decision(trip=trip, commit=False))
+"""
+BOOKS_TWICE = """
+class TwoPhaseAgency(TwoPhaseAgency):
+    async def arrange(self, trip):
+        await super().arrange(trip)
+        if trip == 1:
+            await super().arrange(trip)
+"""
+HOTEL_IGNORES_A_COMMIT = """
+class ThreePhaseCompany(ThreePhaseCompany):
+    def decide(self, theirs):
+        if (self.id, self.state, theirs) == ("hotel", "uncertain", "committed"):
+            return "aborted"
+        return super().decide(theirs)
+"""
+CHANGES_THE_HOTEL = """
+class Impatient(Holding):
+    def prepare(self, msg, sender):
+        r = super().prepare(msg, sender)
+        if self.id == "hotel": self.held.clear()
+        return r
+def bad_luck(cluster):
+    cluster.run(1.0)
+"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     ("both or none", ARRANGES.format(ASKS_HOTEL, "hotel == Yes()"), "but no seat"),
@@ -224,6 +262,14 @@ LUCKY = [
     ),
     ("both or none", ABORTS_AFTER_A_SECOND, "neither company has said No"),
 ]
+# Answers with rarer mistakes, such as a limit that the task does not have.
+RARELY_WRONG = [
+    ("both or none", ABORTS_AFTER_A_DAY, "neither company has said No"),
+    ("both or none", CANCELS_AFTER_COMMITTING, "and then aborts it"),
+    ("both or none", BOOKS_TWICE, "has 2 seats"),
+    ("bad luck", CHANGES_THE_HOTEL, "Every client with a flight"),
+    ("three phases", HOTEL_IGNORES_A_COMMIT, "Then the hotel"),
+]
 OTHER_STYLES = [
     (
         "both or none",
@@ -234,7 +280,9 @@ OTHER_STYLES = [
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(
+    ("step", "code", "expected"), [*every_nth(3, LUCKY), *starmap(in_audit, RARELY_WRONG)]
+)
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("atomic-commit", step, code)
 

@@ -5,9 +5,9 @@ The tasks: a coordinator, a counterexample, and a termination protocol.
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable
-from itertools import permutations
+from itertools import permutations, product
 from typing import Any
 
 from labkit import Cluster, Fault, Trace
@@ -36,8 +36,16 @@ VICTIMS = (None, "airline", "hotel", None)
 # The latency of the coordinator's links, and of the participants' link. If the latter is slower,
 # both participants ask before either has decided. With None, each message draws its latency.
 TIMINGS = ((None, None), *[(0.001, 0.025)] * 3, (0.025, 0.001), (0.025, 0.025))
+# If the coordinator crashes in the middle of a phase, and the participants' link is fast, one
+# decides before the other asks. Which one that is, in which state, takes many runs to cover.
+HEAD_STARTS = tuple((send, None, (0.025, 0.001)) for send in (3, 3, 2)) * 8
+TERMINATIONS = (
+    *((send, victim, timing) for timing, victim, send in product(TIMINGS, VICTIMS, CRASHES)),
+    *HEAD_STARTS,
+)
 PLACES = 80  # of each company
-LONG_PAUSE = 3600.0  # seconds; outlasts an agency that stops waiting for a vote
+HOTEL_TIMEOUT = 1.0  # seconds, as the hotel manager says
+LONG_PAUSE = 30 * 86400.0  # seconds; outlasts an agency that stops waiting for a vote
 # For each run, the companies at which other people hold places. None is the story's wedding party.
 BUSY_COMPANIES = (None, None, None, ("airline",), ("hotel",), tuple(COMPANIES), ("airline",))
 
@@ -175,6 +183,27 @@ def _find_wrong_decision(past: Past) -> Violation | None:
     return None
 
 
+@decided.on_end
+def _find_second_decision(past: Past) -> Violation | None:
+    """Find what changes no company's set of trips: a late abort, or a second booking."""
+    booked = Counter(trip for trip in past.state["airline"]["booked"] or () if trip in TRIPS)
+    for trip, count in booked.items():
+        if count > 1:
+            text = f"client {trip} has {count} seats"
+            return Violation(text, ["agency"], diagnosis="twice", evidence=_cite_trip(past, trip))
+
+    committed = set()
+    for decision in past.sent("agency", "Decision"):
+        trip = decision["trip"]
+        if decision["commit"]:
+            committed.add(trip)
+        elif trip in committed:
+            text = f"the agency commits trip {trip}, and then aborts it"
+            evidence = [cite(decision, f"the agency aborts trip {trip}"), *_cite_trip(past, trip)]
+            return Violation(text, ["agency"], "A decision is final", "revoked", evidence=evidence)
+    return None
+
+
 def report_bookings(trace: Trace) -> str:
     booked_count = len(trips(Past.of(trace), "airline", "booked"))
     return f"{booked_count} people go to Lisbon, and nobody has half a trip."
@@ -193,11 +222,26 @@ def _patient_agency(find: Callable[[str], Any]) -> type:
     return PatientAgency
 
 
+def _impatient_company(find: Callable[[str], Any]) -> type:
+    """Return the company of the text. The notebook's is in a cell that the learner edits."""
+
+    class Impatient(find("Holding")):  # type: ignore[misc]
+        def prepare(self, msg, sender):
+            self.after(HOTEL_TIMEOUT, self.give_away, msg.trip)
+            return super().prepare(msg, sender)
+
+        def give_away(self, trip):
+            if trip in self.held:
+                self.held.remove(trip)
+
+    return Impatient
+
+
 def check_counterexample(find: Callable[[str], Any]) -> tuple[str, Trace]:
     """Check that the learner's faults break atomicity only if the hotel is impatient."""
     agency = _patient_agency(find)
     inject_faults = find("bad_luck")
-    trace = _run_bookings(inject_faults, agency, find("Impatient"))
+    trace = _run_bookings(inject_faults, agency, _impatient_company(find))
     stranded = _stranded_clients(trace)
     if not stranded:
         raise AssertionError(
@@ -239,7 +283,7 @@ def crash_coordinator(s: Scenario) -> None:
     protocol starts, and how long the messages take.
     """
     cluster = s.cluster
-    send, victim, timing = s.draw(send=CRASHES, victim=VICTIMS, timing=TIMINGS)
+    send, victim, timing = s.draw(termination=TERMINATIONS)
     if timing != TIMINGS[0]:
         cluster.link("agency", latency=timing[0])
         cluster.link("airline", "hotel", latency=timing[1])
@@ -362,7 +406,7 @@ STEPS = (
             },
         ),
         report_termination,
-        seeds=range(len(CRASHES) * len(VICTIMS) * len(TIMINGS)),
+        seeds=range(len(TERMINATIONS)),
         shrinking=0,
     ),
 )
