@@ -1,12 +1,12 @@
 """The tasks and the problems of the unit isolation."""
 
-from itertools import combinations
+from itertools import combinations, starmap
 
 import pytest
 
 from labkit import Cluster
 from labkit.checkers import History, serializable
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import NEXT, play
 from tests.harness.units import failures_with_other_seeds, judge, passes, rejection, violations
 from notebooks.support.isolation import diagrams
@@ -209,6 +209,90 @@ class Orderly(Mover):
         for bank in banks:
             await self.call(bank, Unlock(), timeout=1)
 """
+UNLOCKS_AFTER_A_DAY = """
+class LockedBank(LockedBank):
+    async def lock(self, msg, sender):
+        deadline = self.now + 86400
+        while self.holder and self.now < deadline:
+            await self.sleep(0.01)
+        self.holder = sender
+        return Done()
+"""
+LOOKS_A_THOUSAND_TIMES = """
+class LockedBank(LockedBank):
+    async def lock(self, msg, sender):
+        for _ in range(1000):
+            if self.holder is None:
+                break
+            await self.sleep(0.1)
+        self.holder = sender
+        return Done()
+"""
+LETS_TEN_CLIENTS_WAIT = """
+class LockedBank(LockedBank):
+    waiting = 0
+
+    async def lock(self, msg, sender):
+        if self.waiting < 10:
+            self.waiting += 1
+            reply = await super().lock(msg, sender)
+            self.waiting -= 1
+            return reply
+"""
+ALWAYS_LOCKS_THE_HOLIDAY = """
+class Orderly(Mover):
+    async def move(self, source, target):
+        banks = dict.fromkeys(["holiday", source, target])
+        for bank in banks:
+            await self.lock(bank)
+        await self.add(source, -1)
+        await self.add(target, 1)
+        for bank in banks:
+            await self.call(bank, Unlock(), timeout=None)
+"""
+UNLOCKS_TWICE = """
+class Orderly(Orderly):
+    async def move(self, source, target):
+        await super().move(source, target)
+        await self.call(max(source, target), Unlock(), timeout=None)
+"""
+WAITS_A_DAY_FOR_A_LOCK = """
+class Orderly(Orderly):
+    async def lock(self, bank):
+        await self.call(bank, Lock(), timeout=86400)
+"""
+ASKS_FOR_BOTH_LOCKS_AT_ONCE = """
+import asyncio
+class Orderly(Mover):
+    async def move(self, source, target):
+        await asyncio.gather(*map(self.lock, sorted([source, target])))
+        await self.add(source, -1)
+        await self.add(target, 1)
+        for bank in (source, target): await self.call(bank, Unlock(), timeout=None)
+"""
+SHARES_A_ROW_FOR_AN_HOUR = """
+class CollidingDoctor(Doctor):
+    def decide(self, colleague, status):
+        return super().decide(colleague, status) | {f"hour {self.now // 3600}": self.id}
+"""
+POLLS_SLOWLY = """
+class LockedBank(LockedBank):
+    async def lock(self, msg, sender):
+        while self.holder is not None:
+            await self.sleep(0.5)
+        self.holder = sender
+        return Done()
+"""
+UNLOCKS_EARLY = """
+class Orderly(Mover):
+    async def move(self, source, target):
+        for bank in sorted([source, target]):
+            await self.lock(bank)
+        await self.sleep(0.5)
+        for bank, amount in ((source, -1), (target, 1)):
+            await self.add(bank, amount)
+            await self.call(bank, Unlock(), timeout=None)
+"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     ("one at a time", QUEUE.format("self._queue[:1]"), "euros"),
@@ -217,19 +301,35 @@ LUCKY = [
     ("make them collide", COUNTS_ATTEMPTS, "nobody is in the hospital"),
     ("one at a time", GIVES_UP, "still holds it"),
     (*in_order("sorted([source, target], key=lambda bank: bank[0])"), "is stuck"),
-    (*in_order("['holiday', 'bicycle']"), "without holding its lock"),
+    (*in_order("['holiday', 'bicycle']"), "asking for the lock on holiday"),
     (*in_order("sorted([source, target], key=str.lower)"), "is stuck"),
     (*in_order("sorted([source, target], key=lambda bank: sum(bank.encode()))"), "is stuck"),
     ("no deadlock", UNLOCKS_WITH_A_TIMEOUT, "TimeoutError"),
 ]
+# Answers with rarer mistakes, such as a limit that the task does not have.
+RARELY_WRONG = [
+    ("one at a time", UNLOCKS_AFTER_A_DAY, "still holds it"),
+    ("one at a time", LOOKS_A_THOUSAND_TIMES, "still holds it"),
+    ("one at a time", LETS_TEN_CLIENTS_WAIT, "of the 110 euros"),
+    ("no deadlock", ALWAYS_LOCKS_THE_HOLIDAY, "the lock on holiday"),
+    ("no deadlock", UNLOCKS_TWICE, "more often"),
+    ("no deadlock", WAITS_A_DAY_FOR_A_LOCK, "TimeoutError"),
+    ("no deadlock", ASKS_FOR_BOTH_LOCKS_AT_ONCE, "is stuck"),
+    ("make them collide", SHARES_A_ROW_FOR_AN_HOUR, "nobody is in the hospital"),
+    (*in_order("sorted([source, target], key=lambda bank: bank[:32])"), "is stuck"),
+]
 OTHER_STYLES = [
     ("one at a time", QUEUE.format("self._queue")),
     in_order("sorted([source, target], reverse=True)"),
+    ("one at a time", POLLS_SLOWLY),
+    ("no deadlock", UNLOCKS_EARLY),
 ]
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(
+    ("step", "code", "expected"), [*every_nth(3, LUCKY), *starmap(in_audit, RARELY_WRONG)]
+)
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("isolation", step, code)
 

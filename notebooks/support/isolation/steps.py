@@ -6,11 +6,12 @@ The tasks: a lock, a transfer that cannot deadlock, and a transaction that avoid
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from itertools import pairwise
+from collections.abc import Callable, Mapping, Sequence
+from itertools import count, pairwise
 
 from labkit import Trace
 from labkit.authoring import (
+    Activity,
     Cause,
     Envelope,
     Part,
@@ -29,40 +30,105 @@ from .transactions import DOCTORS, on_call
 
 DEPOSITS = 50  # euros that each saver puts in
 OTHER_CLIENTS = ("al", "anna", "bo", "cho", "dora", "zoe")
+NEWCOMERS = {"three savers": 1, "five savers": 3, "long wait": 0}  # besides Ann and Bob, by plot
+SAVING_PLOTS = ("story", *NEWCOMERS, "crowd")
 FUNDS = ("holiday", "bicycle")
 # A run takes its banks from one of these groups. Some names differ only slightly.
 BANK_NAMES = (
     (*FUNDS, "boat", "rent", "Zoo"),
-    ("savings account 1", "savings account 2", "savings account 12", "savings account 21"),
+    tuple(f"savings account of the whole family {number}" for number in (1, 2, 12, 21)),
     ("car fund", "cat fund", "art fund", "Art fund"),
 )
 # Each of these pairs has a run of its own. A careless order takes its two names for equal.
 LOOKALIKES = (BANK_NAMES[1][2:], BANK_NAMES[2][:2], BANK_NAMES[2][2:])
 TRANSFERS = {"ann": FUNDS, "bob": FUNDS[::-1]}  # each client's source and target
 TRANSFER_ROLES = dict.fromkeys(FUNDS, "Fund") | dict.fromkeys(TRANSFERS, "Orderly")
-LONG_PAUSE = 3600.0  # seconds; outlasts code that merely waits for a while
+LONG_PAUSE = 30 * 86400.0  # seconds; outlasts code that merely waits for a while
+LONG_WAIT_STEPS = 10_100  # outlasts a handler that looks at the lock only so many times
+CROWD = 110  # clients that wait at once; more than a queue with a limit is likely to take
+# A run is stuck if nobody has sent a message for both so many steps and so many seconds. It ends
+# then, because a bank that polls makes every further second costly.
+STUCK_STEPS = 500
+STUCK_SECONDS = 0.15
 FRIDAY_ROLES = {"roster": "Roster"} | dict.fromkeys(DOCTORS, "CollidingDoctor")
+
+
+def _is_stuck(s: Scenario) -> Callable[[], bool]:
+    """Make a condition that holds when the nodes have been polling in silence for a while."""
+    sends = s.sends()
+    silent_since = s.now
+    steps = 0
+
+    def is_stuck() -> bool:
+        nonlocal sends, silent_since, steps
+        if sends():
+            sends = s.sends()
+            silent_since = s.now
+            steps = 0
+        steps += 1
+        return steps > STUCK_STEPS and s.now > silent_since + STUCK_SECONDS
+
+    return is_stuck
+
+
+def _pause_for_long(s: Scenario, nodes: Sequence[str]) -> None:
+    """Let a long time pass. That costs nothing if the nodes that may poll are paused."""
+    for node in nodes:
+        s.cluster.pause(node)
+    s.wait(LONG_PAUSE)
+    for node in nodes:
+        s.cluster.resume(node)
+
+
+def _hold_for_many_steps(s: Scenario) -> None:
+    """Run until a waiting handler has polled very often, or has stopped waiting."""
+    replies = s.sends("Done")
+    steps = count()
+    s.wait_until(
+        lambda: replies() or next(steps) > LONG_WAIT_STEPS,
+        LONG_PAUSE,
+        may_time_out="a bank need not poll",
+    )
+
+
+def _deposit_one_euro(s: Scenario, client: str) -> Activity:
+    yield s.invoke(client, "bank", "Lock", timeout=LONG_PAUSE)
+    read = yield s.invoke(client, "bank", "Read")
+    if read.reply is None:
+        return
+    yield s.invoke(client, "bank", "Euros", amount=read.reply.amount + 1)
+    yield s.invoke(client, "bank", "Unlock", timeout=LONG_PAUSE)
+
+
+def _crowd(s: Scenario) -> None:
+    """Instead of Ann and Bob, many clients come at once, with one euro each."""
+    s.crash("ann", "bob")
+    s.cluster.link(latency=0.00005)
+    s.wait(0.1)
+    s.spawn(*(_deposit_one_euro(s, f"c{number}") for number in range(1, CROWD + 1)))
+    s.wait_until(_is_stuck(s), 2.0 * CROWD, may_time_out="a rule says why")
 
 
 def save(s: Scenario) -> None:
     """Let Ann and Bob deposit all their euros. In some runs others join, and a holder is slow."""
-    newcomers = s.random.sample(OTHER_CLIENTS, s.draw(newcomers=(0, 1, 3)))
-    if not newcomers:
-        s.wait(20.0)
+    plot = s.draw(plot=SAVING_PLOTS)
+    if plot == "crowd":
+        _crowd(s)
         return
-    s.cluster.link(latency=(0.0002, 0.001))  # A handler that polls is costly on slow links.
-    for name in newcomers:
-        s.cluster.add(name, like="ann", peers=["bank"])
-    s.wait(0.05, up_to=0.15)
-    if read := s.wait_until(s.sends("Read"), 2.0, may_time_out="a rule says why"):
-        s.cluster.pause(read.sender)
-        s.wait(0.01)
-        s.cluster.pause("bank")  # Time passes at no cost.
-        s.wait(LONG_PAUSE)
-        s.cluster.resume("bank")
-        s.wait(0.05)
-        s.cluster.resume(read.sender)
-    s.wait(8.0)
+    if plot != "story":
+        s.cluster.link(latency=(0.0002, 0.001))  # A handler that polls is costly on slow links.
+        for name in s.random.sample(OTHER_CLIENTS, NEWCOMERS[plot]):
+            s.cluster.add(name, like="ann", peers=["bank"])
+        s.wait(0.05, up_to=0.15)
+        if read := s.wait_until(s.sends("Read"), 2.0, may_time_out="a rule says why"):
+            s.cluster.pause(read.sender)
+            s.wait(0.01)
+            if plot == "long wait":
+                _hold_for_many_steps(s)
+            _pause_for_long(s, ["bank"])
+            s.wait(0.05)
+            s.cluster.resume(read.sender)
+    s.wait_until(_is_stuck(s), 20.0, may_time_out="the savers have finished")
 
 
 one_holder = Rule("Mutual exclusion", "At most one client holds the lock at a time.")
@@ -106,7 +172,8 @@ nothing_lost = Rule("Progress", "In the end, every euro is in the piggy bank.", 
 @nothing_lost.on_end
 def _find_missing_euros(past: Past) -> Violation | None:
     euros = past.state["bank"]["euros"] or 0
-    expected = DEPOSITS * (len(past.up) - 1)
+    crowd = {call.client for call in past.calls}
+    expected = DEPOSITS * (len(past.up) - 1) + len(crowd)
     if euros == expected:
         return None
     text = f"the piggy bank has {euros} of the {expected} euros"
@@ -170,6 +237,8 @@ def _draw_transfers(s: Scenario) -> dict[str, Sequence[str]]:
     for id in banks + clients:
         if id not in s.nodes():
             s.cluster.add(id, like="holiday" if id in banks else "ann")
+    s.cluster.start()
+    s.crash(*(fund for fund in FUNDS if fund not in banks))  # An answer must not rely on them.
     return dict(zip(clients, s.random.sample(routes, len(routes)), strict=True))
 
 
@@ -177,27 +246,56 @@ def opposite_transfers(s: Scenario) -> None:
     """Hold back the first requests, so that the transfers meet even if one of them starts late."""
     is_story = s.draw(is_story=(True,) * 4 + (False,) * 16)
     transfers = TRANSFERS if is_story else _draw_transfers(s)
-    banks = s.nodes("Fund")
+    banks = s.running("Fund")
     for bank in banks:
         s.cluster.link(bank, clog=True)
     start_transfers(s, transfers)
-    s.wait(10.0 if is_story else LONG_PAUSE)
+    s.wait(10.0)
+    if not is_story:
+        _pause_for_long(s, list(transfers))
+        s.wait(0.01)
+        # If a client asks for two locks at once, either request may arrive first.
+        for lock in s.in_flight("Lock"):
+            if lock.receiver == transfers[lock.sender][0]:
+                s.deliver(lock)
     for bank in banks:
         s.cluster.link(bank, clog=False, latency=None if is_story else (0.001, 0.004))
     if not is_story:
         _stall_a_later_request(s, banks)
-    s.wait(6.0)
+    _wait_for_transfers(s, lambda: False, 6.0)
+
+
+def _is_deadlocked(s: Scenario) -> bool:
+    """Return whether each unfinished transfer waits for the reply to a Lock."""
+    past = Past.of(s.cluster.trace)
+    answered = {reply.request for reply in past.sent(kind="Done")}
+    waiting = {lock.sender for lock in past.sent(kind="Lock") if lock not in answered}
+    clients = [transfer.receiver for transfer in past.sent(kind="Transfer")]
+    return all(client in waiting or past.state[client]["done"] for client in clients)
+
+
+def _wait_for_transfers(s: Scenario, condition: Callable[[], object], timeout: float) -> None:
+    """Run until a condition holds, or until there is a deadlock."""
+    is_stuck = _is_stuck(s)
+    next_look = 0.0
+
+    def is_over() -> object:
+        nonlocal next_look
+        if is_stuck() and s.now >= next_look:
+            if _is_deadlocked(s):
+                return True
+            next_look = s.now + STUCK_SECONDS  # That question is too slow to ask after every step.
+        return condition()
+
+    s.wait_until(is_over, timeout, may_time_out="a rule says why")
 
 
 def _stall_a_later_request(s: Scenario, banks: Sequence[str]) -> None:
     """Let the banks take very long over a request, which defeats any timeout."""
-    kind = s.draw(stalled_request=("Lock", "Read", "Euros", "Unlock"))
-    if s.wait_until(s.sends(kind), 1.0, may_time_out="a rule says why"):
-        for bank in banks:  # All of them, because those with a waiting client poll.
-            s.cluster.pause(bank)
-        s.wait(LONG_PAUSE)
-        for bank in banks:
-            s.cluster.resume(bank)
+    sends = s.sends(s.draw(stalled_request=("Lock", "Read", "Euros", "Unlock")))
+    _wait_for_transfers(s, sends, 1.0)
+    if sends():
+        _pause_for_long(s, banks)  # All of them, because those with a waiting client poll.
 
 
 two_phases = Rule(
@@ -215,6 +313,18 @@ def _find_late_lock(past: Past, lock: Envelope) -> Violation | None:
     request = f"asks for the lock on {lock.receiver}"
     evidence = [cite(lock, f"{lock.sender} {request}"), cite(unlocks[0], release)]
     return Violation(f"{release}, and then {request}", [lock.sender], evidence=evidence)
+
+
+@two_phases.on_send("Unlock")
+def _find_needless_release(past: Past, unlock: Envelope) -> Violation | None:
+    client = unlock.sender
+    bank = unlock.receiver
+    if len(past.sent(client, "Unlock", to=bank)) <= len(past.sent(client, "Lock", to=bank)):
+        return None
+    text = f"{client} releases the lock on {bank} more often than it has asked for it"
+    hint = "Another client may hold the lock by now, and would lose it"
+    evidence = [cite(unlock, f"{client} releases the lock on {bank}")]
+    return Violation(text, [client, bank], hint, "released", evidence=evidence)
 
 
 @two_phases.on_send("Read", "Euros")
@@ -247,7 +357,10 @@ def _find_unfinished_transfer(past: Past) -> Violation | None:
     if waiting:
         evidence = [fact for client in waiting for fact in cite_stall(past, client)]
         text = ", and ".join(_describe_wait(past, client) for client in waiting)
-        return Violation(text, waiting, evidence=evidence)
+        hint = ""
+        if any(lock.receiver in past.crashed for lock in past.sent(kind="Lock")):
+            hint = "In this run, only the banks that the transfers name are running"
+        return Violation(text, waiting, hint, evidence=evidence)
     for client, transfer in transfers.items():
         source = transfer["source"]
         target = transfer["target"]
@@ -264,11 +377,23 @@ def _describe_wait(past: Past, client: str) -> str:
     return f"{client} has not finished"
 
 
+def _late_commit(s: Scenario, latecomer: str) -> None:
+    """One doctor's Commit is so slow that it overlaps with a transaction of much later."""
+    s.cluster.link(latecomer, "roster", clog=True)
+    if commit := s.wait_until(s.sends("Commit"), 1.0, may_time_out="a rule says why"):
+        s.delay(commit, LONG_PAUSE + 10.0)
+    s.wait(LONG_PAUSE)
+    s.cluster.link(latecomer, "roster", clog=False)
+
+
 def friday(s: Scenario) -> None:
     """Let both doctors commit. On some Fridays one is slow, even too slow for a conflict."""
-    if not s.draw(is_story=(True,) * 4 + (False,) * 16):
+    plot = s.draw(plot=("story",) * 4 + ("slow link",) * 14 + ("late commit",) * 2)
+    if plot == "slow link":
         doctor = s.random.choice(DOCTORS)
         s.cluster.link(doctor, "roster", latency=s.random.choice([0.03, 0.06, 0.3, 60.0]))
+    if plot == "late commit":
+        _late_commit(s, s.draw(latecomer=DOCTORS))
     s.wait(1000.0)
 
 
@@ -325,7 +450,7 @@ STEPS = (
             roles={"bank": "LockedBank", "ann": "LockingSaver", "bob": "LockingSaver"},
         ),
         report_savings,
-        seeds=range(3),
+        seeds=range(len(SAVING_PLOTS)),
         shrinking=0,
     ),
     StepCheck(
