@@ -1,12 +1,13 @@
 """The tasks, the guarantees and the problems of the unit distributed-databases."""
 
 import re
+from itertools import starmap
 
 import pytest
 
 from labkit import Cluster
 from labkit.course.publish.guarantees import search_guarantees
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
@@ -216,6 +217,65 @@ class SteadySeat(Seat):
         self.aborts += [] if commit else [name]
         super().finish({holder}, commit)
 """
+REMEMBERS_A_HUNDRED_VOTES = """
+class SteadySeat(SteadySeat):
+    def vote(self, name):
+        self.votes = dict(list(self.votes.items())[-100:])
+        return super().vote(name)
+"""
+UNLOCKS_AFTER_A_DAY = """
+class SteadySeat(SteadySeat):
+    def vote(self, name):
+        self.after(86400, self.finish, name, False)
+        return super().vote(name)
+"""
+FORGETS_AFTER_A_DAY = """
+class SteadySeat(SteadySeat):
+    def finish(self, name, commit):
+        self.after(86400, self.votes.pop, name, None)
+        super().finish(name, commit)
+"""
+REFUSES_AFTER_TWENTY_WAITS = """
+class SteadySeat(SteadySeat):
+    waits = 0
+
+    def vote(self, name):
+        vote = super().vote(name)
+        self.waits = self.waits + 1 if vote == "wait" else 0
+        if self.waits > 20:
+            self.votes[name] = "no"
+        return self.votes[name]
+"""
+IGNORES_CASE = """
+class SteadySeat(SteadySeat):
+    def vote(self, name):
+        if self.votes.get(name.lower(), "wait") == "wait":
+            self.votes[name.lower()] = Seat.vote(self, name)
+        return self.votes[name.lower()]
+"""
+LOOKS_A_THOUSAND_TIMES = """
+class OrderedShard(Shard):
+    async def timestamp(self):
+        timestamp = self.truetime().latest
+        for _ in range(1000):
+            if self.truetime().earliest <= timestamp:
+                await self.sleep(0.001)
+        return timestamp
+"""
+SENDS_TO_THE_OTHER_GROUPS = """
+class OrderedShard(OrderedShard):
+    async def timestamp(self):
+        for peer in self.peers:
+            await self.call(peer, Read(at=0.0), timeout=None)
+        return await super().timestamp()
+"""
+SHARES_A_COUNTER = """
+class OrderedShard(Shard):
+    last = 0
+    async def timestamp(self):
+        OrderedShard.last += 1
+        return OrderedShard.last
+"""
 LUCKY_ANSWERS = [
     (
         "any office",
@@ -243,6 +303,18 @@ LUCKY_ANSWERS = [
         "wide",
     ),
 ]
+# Answers with rarer mistakes, such as a limit that the task does not have.
+RARELY_WRONG = [
+    ("any office", REMEMBERS_A_HUNDRED_VOTES, "still locked"),
+    ("any office", UNLOCKS_AFTER_A_DAY, "does not own"),
+    ("any office", FORGETS_AFTER_A_DAY, "still locked"),
+    ("any office", REFUSES_AFTER_TWENTY_WAITS, "nobody else has bought"),
+    ("any office", IGNORES_CASE, "does not own"),
+    ("in true order", LOOKS_A_THOUSAND_TIMES, "Then"),
+    ("in true order", SENDS_TO_THE_OTHER_GROUPS, "a sends Read to b"),
+    ("in true order", SHARES_A_COUNTER, "too short"),
+    ("in true order", STAMP.format(timestamp="latest", wait="min(latest - earliest, 10)"), "Then"),
+]
 OTHER_STYLES = [
     ("any office", REMEMBERS_ABORTS.format(aborts="self.aborts", holder="name")),
     ("in true order", STAMP.format(timestamp="latest", wait="1.1 * (latest - earliest)")),
@@ -252,7 +324,9 @@ OTHER_STYLES = [
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
-    ("step", "code", "expected"), every_nth(4, LUCKY_ANSWERS), ids=lambda value: value[-30:]
+    ("step", "code", "expected"),
+    [*every_nth(4, LUCKY_ANSWERS), *starmap(in_audit, RARELY_WRONG)],
+    ids=lambda value: value[-30:],
 )
 def test_an_answer_that_fits_only_the_storys_data_is_rejected(step, code, expected):
     assert expected in rejection("distributed-databases", step, code)

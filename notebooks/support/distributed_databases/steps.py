@@ -5,6 +5,7 @@ The tasks: votes that any coordinator can collect, and externally consistent tim
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import partial
 from itertools import product
 
@@ -34,10 +35,38 @@ from .groups import GROUPS, OFFICES, SERVERS, Applied, Book, Finish, Prepare
 
 BOOKING_TIMEOUT = 3.0  # seconds; several times what two bookings in a row take
 BOOKING_ROLES = dict.fromkeys(SERVERS, "SteadySeat") | dict.fromkeys(OFFICES, "Office")
+THIRD_OFFICE = "office3"  # played by the scenario
 STORY_CUSTOMERS = ("Ann", "Bob", "Eve")
 CUSTOMERS = (*STORY_CUSTOMERS, "Abe", "Anna", "Bo", "Cleo", "Dan", "Finn", "Ida", "Max", "Zoe")
 DUPLICATE_DELAY = 0.5  # seconds; longer than the rest of a booking takes
 UNTIL_DELIVERED = 60.0  # seconds; a copy with this delay waits until the scenario delivers it
+FAST_LINK = 0.0001  # seconds
+LONG_PAUSE = 30 * 86400.0  # seconds; outlasts a lock or a memory that expires
+CROWD = 101  # bookings in a row; outlasts a seat that remembers only the last hundred
+COPIES = 25  # of a Prepare that has to wait; outlasts a seat that loses its patience
+
+
+def _pause_for_long(s: Scenario) -> None:
+    """Let a long time pass, which costs nothing while the servers are paused."""
+    nodes = s.running()
+    for node in nodes:
+        s.cluster.pause(node)
+    s.wait(LONG_PAUSE)
+    for node in nodes:
+        s.cluster.resume(node)
+    s.wait(ELECTION_SECONDS)
+
+
+def _send_in_order(s: Scenario, group: str, commands: Sequence[Prepare | Finish]) -> None:
+    """Let a third office send commands to a group's leader, over links that are fast meanwhile."""
+    leader = s.leader(among=GROUPS[group])
+    if leader is None:
+        return
+    s.cluster.link(latency=FAST_LINK)
+    for command in commands:
+        if s.call(THIRD_OFFICE, leader, command).reply is None:
+            break
+    s.cluster.link(latency=None)
 
 
 def _interrupted_booking(s: Scenario, attribute: str, group: str, *, is_b_sold: bool) -> None:
@@ -71,6 +100,21 @@ def _interrupted_booking(s: Scenario, attribute: str, group: str, *, is_b_sold: 
     )
 
 
+def _long_lock(s: Scenario) -> None:
+    """An office crashes when both seats are locked, and the customer retries only much later."""
+    customer, rival = s.random.sample(CUSTOMERS, 2)
+    s.invoke(customer, "office1", Book(groups=["a", "b"]), timeout=BOOKING_TIMEOUT)
+    is_locked = s.changes("lock", among=GROUPS["b"])
+    s.wait_until(is_locked, BOOKING_TIMEOUT, may_time_out="the rules report it")
+    s.crash("office1")
+    _send_in_order(s, "b", [Prepare(rival)] * COPIES)
+    _pause_for_long(s)
+    booking = s.invoke(rival, "office2", Book(groups=["b"]), timeout=BOOKING_TIMEOUT)
+    s.wait(DUPLICATE_DELAY)
+    s.call(customer, "office2", Book(groups=["a", "b"]), timeout=BOOKING_TIMEOUT)
+    s.wait_until(lambda: booking.completed, BOOKING_TIMEOUT, expecting=f"{rival}'s request ends")
+
+
 def _copy_next(s: Scenario, kind: type, group: str, delay: float) -> Envelope | None:
     """Wait for the next message of a kind to a group's leader, and duplicate it."""
     leader = s.leader(among=GROUPS[group])
@@ -95,6 +139,20 @@ def _abort_with_copies(s: Scenario, customer: str, free: str) -> list[Envelope]:
     copies = [_copy_next(s, kind, free, UNTIL_DELIVERED) for kind in (Prepare, Finish)]
     s.wait_until(lambda: booking.completed, BOOKING_TIMEOUT, expecting=f"{customer}'s request ends")
     return [copy for copy in copies if copy is not None]
+
+
+def _very_late_prepare(s: Scenario) -> None:
+    """Another Prepare for an aborted booking arrives after a crowd's bookings, and a long time."""
+    buyer, loser, last_buyer = s.random.sample(CUSTOMERS, 3)
+    s.call(buyer, "office1", Book(groups=["b"]), timeout=BOOKING_TIMEOUT)
+    s.call(loser, "office1", Book(groups=["a", "b"]), timeout=BOOKING_TIMEOUT)
+    # Seat B is sold, so these bookings abort too. Their names resemble that of the last buyer.
+    crowd = [last_buyer.lower(), *(f"{last_buyer} {number}" for number in range(1, CROWD))]
+    commands = [command for name in crowd for command in (Prepare(name), Finish(name, False))]
+    _send_in_order(s, "a", commands)
+    _pause_for_long(s)
+    _send_in_order(s, "a", [Prepare(loser)])
+    s.call(last_buyer, "office2", Book(groups=["a"]), timeout=BOOKING_TIMEOUT)
 
 
 def _many_aborts(s: Scenario, sold: str, free: str) -> None:
@@ -138,6 +196,8 @@ PLOTS = (  # the story is the first
     _duplicate_after_abort,
     partial(_many_aborts, sold="b", free="a"),
     partial(_many_aborts, sold="a", free="b"),
+    _long_lock,
+    _very_late_prepare,
 )
 
 
@@ -242,18 +302,23 @@ all_answered = Rule("Progress", "Each client's last request gets a reply.", "liv
 
 def _explain_late_lock(past: Past, call: Call) -> Violation | None:
     """Explain an unanswered booking, if one of its seats was locked after its holder's Finish."""
+    locks = {state.get("lock") for state in past.state.values()}
     for finish in past.received(kind="Finish"):
-        server = finish.receiver
+        group = finish.receiver[0]
         name = finish["name"]
-        if server[0] not in call.request["groups"] or past.state[server].get("lock") != name:
+        if group not in call.request["groups"] or name not in locks:
             continue
         arrivals = [
             step
-            for step in past.steps(server, since=finish.time)
-            if step.message and step.message.kind == "Prepare" and step.message["name"] == name
+            for step in past.steps(since=finish.time)
+            if step.node in GROUPS[group] and step.message and step.message.kind == "Prepare"
+            if step.message["name"] == name
         ]
+        if not arrivals or past.state[arrivals[-1].node].get("lock") != name:
+            continue
+        server = arrivals[-1].node
         locking = past.cite(server, "lock", f"{server} locks the seat for {name}")
-        if not arrivals or locking.seq < arrivals[-1].seq:
+        if locking.seq < arrivals[-1].seq:
             continue
 
         verb = "commits" if finish["commit"] else "aborts"
@@ -273,7 +338,7 @@ def _explain_late_lock(past: Past, call: Call) -> Violation | None:
 
 @all_answered.on_end
 def _find_waiting_client(past: Past) -> Violation | None:
-    last_calls = {call.client: call for call in past.calls}
+    last_calls = {call.client: call for call in past.calls if call.client != THIRD_OFFICE}
     for client, call in last_calls.items():
         if call.reply is None:
             return _explain_late_lock(past, call) or Violation(
@@ -286,16 +351,21 @@ BOOKING_RULES = (one_decision, true_replies, all_answered)
 
 # Each clock is almost as far ahead or behind as its bound allows, which is the hardest case.
 ERROR_FRACTIONS = tuple(product((0.999, -0.999), repeat=len(EPSILONS)))
-FAST_LINK = 0.0001  # seconds; a slower link would do some of the waiting for the learner
 # An answer that looks at its clock only now and then may wait for longer than 2ε: by these seconds,
 # or by this share of 2ε if that is more.
 WAIT_SLACK = 0.025
 RELATIVE_SLACK = 0.125
+POOR_EPSILON_MS = 5100  # its wait outlasts an answer that stops after 10 s, or after 10,000 looks
+# Each run's errors of the two clocks, and its groups.
+CLOCK_RUNS = (
+    *((fractions, groups) for groups in ("story", "drawn") for fractions in ERROR_FRACTIONS),
+    ((0.999, -0.999), "poor clock"),
+)
 
 
-def _add_groups(s: Scenario) -> list[str]:
+def _add_groups(s: Scenario, worse_epsilon_ms: int) -> list[str]:
     """Add a group with a worse clock than those of the story, and one with a better clock."""
-    groups = [f"c{s.random.randint(130, 300)}", f"d{s.random.randint(1, 6)}"]
+    groups = [f"c{worse_epsilon_ms}", f"d{s.random.randint(1, 6)}"]
     for group in groups:
         s.cluster.add(group, like="a")
     return groups
@@ -303,20 +373,24 @@ def _add_groups(s: Scenario) -> list[str]:
 
 def alternating_writes(s: Scenario) -> None:
     """Write to two groups. The seed selects their bounds, and the errors of their clocks."""
-    fractions, is_story = s.draw(fractions=ERROR_FRACTIONS, is_story=(True, False))
-    groups = list(EPSILONS) if is_story else _add_groups(s)
+    fractions, kind = s.draw(run=CLOCK_RUNS)
+    groups = list(EPSILONS)
+    if kind != "story":
+        groups = _add_groups(s, s.random.randint(130, 300) if kind == "drawn" else POOR_EPSILON_MS)
     for group, fraction in zip(groups, fractions, strict=True):
         s.cluster.clock(group, offset=fraction * epsilon_of(group))
 
     first, second = groups
     writes = [("Ann", first), ("Bob", second), ("Eve", first)]
     s.wait(1.0)
-    if not is_story:
+    if kind == "poor clock":
+        writes.pop()  # One long wait is costly enough.
+    if kind == "drawn":
         s.wait(0.0, up_to=100.0)
         for group in (first, second, second, *s.random.choices(groups, k=2)):
             writes.append((s.random.choice(CUSTOMERS), group))
     for client, group in writes:
-        s.call(client, group, Write(value=client), timeout=3.0)
+        s.call(client, group, Write(value=client), timeout=3.0 + 3 * epsilon_of(group))
 
 
 externally_consistent = Rule(
@@ -352,6 +426,39 @@ def _describe_write(call: Call) -> str:
 def _duration(call: Call) -> float:
     assert call.ended is not None
     return call.ended - call.time
+
+
+no_contact = Rule("Independence", "A group chooses its timestamps without hearing from another.")
+
+
+@no_contact.on_send()
+def _find_message_between_groups(past: Past, message: Envelope) -> Violation | None:
+    if message.sender == message.receiver or not {message.sender, message.receiver} <= {*past.up}:
+        return None
+    text = f"{message.sender} sends {message.kind} to {message.receiver}"
+    hint = "The task allows no message between the groups"
+    return Violation(text, [message.sender], hint, "message", evidence=[cite(message, text)])
+
+
+# A group cannot tell at which end of its interval the true time is. If its write took less than
+# the width, then a write at a group with a perfect clock could come after it in the one case, and
+# before it in the other, with the same timestamps. A shared variable can hide that from the check.
+@no_contact.on_end
+def _find_impossibly_fast_write(past: Past) -> Violation | None:
+    for call in past.calls:
+        width = 2 * epsilon_of(call.node)
+        if call.reply is not None and _duration(call) < width:
+            text = (
+                f"a write at {call.node} takes {1000 * _duration(call):.1f} ms, which is too short "
+                f"to be safe, because that group's interval is {1000 * width:.0f} ms wide"
+            )
+            hint = (
+                "With only its own clock, a group cannot be sure of the order so soon. Real groups "
+                "share no variables"
+            )
+            evidence = [cite(call, _describe_write(call))]
+            return Violation(text, [call.node], hint, "fast", evidence=evidence)
+    return None
 
 
 short_wait = Rule("Latency", "A write takes little more than its interval is wide.", "cost")
@@ -405,12 +512,12 @@ STEPS = (
             "Timestamps respect real time",
             points=1,
             scenario=alternating_writes,
-            rules=(externally_consistent, short_wait, all_answered),
+            rules=(externally_consistent, no_contact, short_wait, all_answered),
             roles=dict.fromkeys(EPSILONS, "OrderedShard"),
-            latency=FAST_LINK,
+            latency=FAST_LINK,  # A slower link would do some of the waiting for the learner.
         ),
         report_waits,
-        seeds=range(2 * len(ERROR_FRACTIONS)),
+        seeds=range(len(CLOCK_RUNS)),
         shrinking=0,
         repairs=Repair(
             "rewrite history", replaces={"Shard": "OrderedShard"}, outcome=describe_swap
