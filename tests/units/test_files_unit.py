@@ -1,11 +1,11 @@
 """The placement task and the first problem of the unit files."""
 
-from itertools import combinations
+from itertools import combinations, starmap
 from statistics import mean
 
 import pytest
 
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import NEXT, play
 from tests.harness.units import judge, passes, rejection
 
@@ -74,6 +74,16 @@ class Counting(Counting):
     def map(self, text):
         return {}
 """
+ADDS_TO_EARLIER_RESULTS = """
+class Counting(Counting):
+    def start(self):
+        super().start()
+        self.totals = {}
+
+    def reduce(self, word, values):
+        self.totals[word] = self.totals.get(word, 0) + sum(values)
+        return self.totals[word]
+"""
 LUCKY_ANSWERS = [
     ("three copies", "def place(book, page): return (SERVERS * 4)[book : book + 3]", "of book 18"),
     ("three copies", PLACE.format("(10 * book + page) % 4"), "Distribute them evenly"),
@@ -93,6 +103,17 @@ LUCKY_ANSWERS = [
         "in a random text",
     ),
 ]
+# Answers with rarer mistakes, such as a limit that the task does not have.
+RARELY_WRONG = [
+    ("count the words", ADDS_TO_EARLIER_RESULTS, "in a random text"),
+    ("three copies", PLACE.format("min(book, 1000)"), "In a sample"),
+    ("three copies", PLACE.format("min(page, 200)"), "In a sample"),
+    (
+        "survive the night",
+        SPREAD.format("page, 0 if page == 500_000 else 1 + page // 100 % 4"),
+        "spread(500000)",
+    ),
+]
 OTHER_STYLES = [
     (
         "three copies",
@@ -106,7 +127,9 @@ OTHER_STYLES = [
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
-    ("step", "code", "expected"), every_nth(3, LUCKY_ANSWERS), ids=lambda value: value[-30:]
+    ("step", "code", "expected"),
+    [*every_nth(3, LUCKY_ANSWERS), *starmap(in_audit, RARELY_WRONG)],
+    ids=lambda value: value[-30:],
 )
 def test_an_answer_that_fits_only_the_storys_data_is_rejected(step, code, expected):
     assert expected in rejection("files", step, code)

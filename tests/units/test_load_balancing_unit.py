@@ -1,11 +1,12 @@
 """The problem of the unit on load balancing."""
 
+from itertools import starmap
 from statistics import fmean
 
 import pytest
 
 from labkit.catalog import import_file
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection
@@ -45,11 +46,28 @@ def servers_needed(rate, work, target):
 """
 SECONDS = "work / (1 - rate * work / count)"
 CHOOSE = "def choose(servers, length, random): return min({}, key=length)"
+REMOVES_A_SERVER = """
+def choose(servers, length, random):
+    first = random.choice(servers)
+    servers.remove(first)
+    return min(first, random.choice(servers), key=length)
+"""
 LUCKY_ANSWERS = [
     ("enough servers", NEEDED.format(limit=1000, seconds=SECONDS), "returned None"),
     ("enough servers", NEEDED.format(limit=10**6, seconds=f"round({SECONDS}, 4)"), "returned"),
     ("two looks", CHOOSE.format("random.sample(servers[:100], 2)"), "Only 100 of the"),
     ("two looks", CHOOSE.format("random.sample(range(len(servers)), 2)"), "not in `servers`"),
+]
+# Answers with rarer mistakes, such as a limit that the task does not have.
+RARELY_WRONG = [
+    ("two looks", REMOVES_A_SERVER, "has changed the list"),
+    ("enough servers", NEEDED.format(limit=100_000, seconds=SECONDS), "returned None"),
+    (
+        "enough servers",
+        NEEDED.format(limit=10**6, seconds=f"rate * work / count < 0.9995 and {SECONDS}"),
+        "1 would be enough",
+    ),
+    ("two looks", CHOOSE.format("random.sample(servers[:256], 2)"), "Only 256 of the"),
 ]
 OTHER_STYLES = [
     ("enough servers", "def servers_needed(r, w, t): return -int(-r // (1 / w - 1 / t))"),
@@ -59,7 +77,9 @@ OTHER_STYLES = [
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
-    ("step", "code", "expected"), every_nth(2, LUCKY_ANSWERS), ids=lambda value: value[-30:]
+    ("step", "code", "expected"),
+    [*every_nth(2, LUCKY_ANSWERS), *starmap(in_audit, RARELY_WRONG)],
+    ids=lambda value: value[-30:],
 )
 def test_an_answer_that_fits_only_the_storys_data_is_rejected(step, code, expected):
     assert expected in rejection("load-balancing", step, code)

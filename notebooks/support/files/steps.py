@@ -40,6 +40,10 @@ TEN_BOOKS = [10] * 10  # the number of pages of each book
 # How far a disk's load may be from the average. In a small library, chance matters more.
 SMALL_LIBRARY_TOLERANCE = 0.4
 LARGE_LIBRARY_TOLERANCE = 0.2
+# Of a library with so many books, and so many pages in each, only a sample of pages is placed.
+HUGE_LIBRARY = 10_000
+HUGE_SAMPLE_SIZE = 5_000
+HUGE_SAMPLING_ERROR = 0.05  # four standard deviations of a load in that sample
 
 DISKS = range(100)
 PAGES = range(1_000_000)
@@ -50,6 +54,7 @@ LOAD_SAMPLING_ERROR = 0.2  # four standard deviations of such a load in a sample
 MIN_PARTNERS = 10
 
 STORY_SEED = 1
+FAST_LINKS = (0.0005, 0.002)  # seconds; most steps of a slower run would be heartbeats
 LETTERS = "abcdeéXYZ019_"
 SEPARATORS = (" ", "  ", "\t", ", ", ". ", "/", "; ", " (", ") ", "…", '"', "+", "*")
 
@@ -74,28 +79,39 @@ def _servers_of(place: Callable[[int, int], Any], book: int, page: int) -> list[
     return servers
 
 
-def _check_library(place: Callable[[int, int], Any], books: list[int], tolerance: float) -> None:
-    """Place books with these numbers of pages, and check that the load is even."""
-    load = Counter(
-        server
-        for book, page_count in enumerate(books)
-        for page in range(page_count)
-        for server in _servers_of(place, book, page)
-    )
+def _pages_of(books: list[int]) -> list[tuple[int, int]]:
+    """Return each book and page of a library whose books have these numbers of pages."""
+    return [(book, page) for book, page_count in enumerate(books) for page in range(page_count)]
+
+
+def _check_load(
+    place: Callable[[int, int], Any], pages: list[tuple[int, int]], tolerance: float, library: str
+) -> None:
+    """Place these pages, and check that the load is even. `library` begins the verdict."""
+    load = Counter(server for book, page in pages for server in _servers_of(place, book, page))
     average = load.total() / len(SERVERS)
     outlier = max(SERVERS, key=lambda server: abs(load[server] - average))
     assert abs(load[outlier] - average) <= tolerance * average, (
-        f"With {len(books)} books, {outlier} holds {load[outlier]:,} pages, although the average "
-        f"is {average:,.0f}. Distribute them evenly"
+        f"{library}, {outlier} holds {load[outlier]:,} pages, although the average is "
+        f"{average:,.0f}. Distribute them evenly"
     )
 
 
 def check_placement(find: Callable[[str], Any], rng: Random) -> str:
     """Place the story's books, then a large library, and then pages with ever higher numbers."""
     place = find("place")
-    _check_library(place, TEN_BOOKS, SMALL_LIBRARY_TOLERANCE)
+    _check_load(place, _pages_of(TEN_BOOKS), SMALL_LIBRARY_TOLERANCE, "With 10 books")
     books = [rng.randint(100, 200) for _ in range(rng.randint(200, 250))]
-    _check_library(place, books, LARGE_LIBRARY_TOLERANCE)
+    _check_load(place, _pages_of(books), LARGE_LIBRARY_TOLERANCE, f"With {len(books)} books")
+    sample = [
+        (rng.randrange(HUGE_LIBRARY), rng.randrange(HUGE_LIBRARY)) for _ in range(HUGE_SAMPLE_SIZE)
+    ]
+    _check_load(
+        place,
+        sorted(sample),
+        LARGE_LIBRARY_TOLERANCE + HUGE_SAMPLING_ERROR,
+        f"In a sample from {HUGE_LIBRARY:,} books of {HUGE_LIBRARY:,} pages",
+    )
     for limit in range(1_000, 100_000, 1_000):
         _servers_of(place, rng.randrange(limit), rng.randrange(limit))
     return (
@@ -143,7 +159,8 @@ def _is_conclusive(sample: Counter[frozenset[int]]) -> bool:
 def check_copysets(find: Callable[[str], Any], rng: Random) -> str:
     """Check that few sets of disks are used, evenly, and that each disk has enough partners."""
     spread = find("spread")
-    _count_pages(spread, [*PAGES[:1000], *PAGES[-1000:]])  # mistakes gather at the ends
+    # Mistakes gather at the ends, and around round numbers.
+    _count_pages(spread, sorted({*PAGES[:1000], *PAGES[-1000:], *PAGES[::1000], *PAGES[999::1000]}))
     page_counts = _count_pages(spread, sorted(rng.sample(PAGES, SAMPLE_SIZE)))
     if not _is_conclusive(page_counts):
         page_counts = _count_pages(spread, PAGES)
@@ -181,13 +198,15 @@ def _draw_text(rng: Random) -> str:
 
 
 def count_words(s: Scenario) -> None:
-    """Write the poem or a drawn text, and count its words."""
+    """Count the words of the poem, or twice those of a drawn text, since tasks may be repeated."""
     text = POEM if s.seed == STORY_SEED else _draw_text(s.random)
     files = Files(s.cluster)
     s.cluster.run(0.2)
     files.write("text.txt", text)
     with suppress(TimeoutError):  # a bug in map or reduce, which the trace records
         files.mapreduce("text.txt", seconds=5.0)
+        if s.seed != STORY_SEED:
+            files.mapreduce("text.txt", seconds=5.0)
 
 
 words_counted = Rule(
@@ -196,8 +215,8 @@ words_counted = Rule(
 
 
 def _job_result(past: Past) -> dict[str, Any] | None:
-    """Return the counts that the job has found, or None if it has not ended."""
-    for call in past.calls:
+    """Return the counts that the last finished job has found, or None if there is none."""
+    for call in reversed(past.calls):
         if call.reply and call.reply["$"] == "Result":
             word_counts: dict[str, Any] = call.reply["found"]
             return word_counts
@@ -297,6 +316,7 @@ COUNT = Part(
     points=1,
     scenario=count_words,
     rules=(words_counted,),
+    latency=FAST_LINKS,
     roles=ROLES,
 )
 STEPS = (

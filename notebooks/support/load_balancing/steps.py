@@ -17,6 +17,7 @@ from .queueing import WORK, at_random, simulate
 
 SERVERS = 100
 FURTHER_IDS = range(200, 1000)  # of the servers that are added later
+FURTHER_SERVERS = (280, 320)  # the fewest and the most; enough that a limit of 256 overloads some
 LOAD = 0.9
 ORDERS = 20_000
 # The mean response time to beat, in seconds. Two choices give about 1.3, and one choice gives 5 in
@@ -38,6 +39,8 @@ SHOPS = (
     (4.0, 0.5, 1.0),
     (0.5, 1.0, 2.0),
 )
+# These come last: a server that is hardly ever idle, and very many servers.
+EXTREME_SHOPS = ((0.9999, 1.0, 30_000.0), (130.0, 1.0, 1.0011))
 DRAWN_SHOPS = 150
 TIE_MARGIN = 1e-6  # a drawn shop is skipped if a count meets its target as closely as this
 
@@ -63,7 +66,7 @@ def _draw_shops(rng: Random) -> list[tuple[float, float, float]]:
 def check_server_count(find: Callable[[str], Any], rng: Random) -> str:
     """Check the learner's numbers of servers with the formula, and simulate one of them."""
     servers_needed = find("servers_needed")
-    for rate, work, target in (*SHOPS, *_draw_shops(rng)):
+    for rate, work, target in (*SHOPS, *_draw_shops(rng), *EXTREME_SHOPS):
         count = servers_needed(rate, work, target)
         call = f"servers_needed({rate:g}, {work:g}, {target:g}) returned {count!r:.60}"
         assert isinstance(count, int) and count > 0, f"{call}. Return a positive int."
@@ -109,6 +112,7 @@ def _response_time(rate: float, work: float, count: int) -> float:
 def _simulate_policy(choose: Any, ids: list[int], seed: int) -> tuple[float, list[Decision]]:
     """Return the mean response time with servers that have these ids, and every decision."""
     positions = {id: position for position, id in enumerate(ids)}
+    servers = list(ids)  # The same list for all orders, as in the notebook's simulations.
     decisions: list[Decision] = []
     seen_lengths: dict[int, int] = {}
 
@@ -119,7 +123,11 @@ def _simulate_policy(choose: Any, ids: list[int], seed: int) -> tuple[float, lis
             return seen_lengths[server]
 
         seen_lengths.clear()
-        chosen_server = choose(list(ids), recording_length, random)
+        chosen_server = choose(servers, recording_length, random)
+        assert len(servers) == len(ids), (
+            f"choose has changed the list `servers` from {len(ids)} to {len(servers)} servers. "
+            "The balancer needs that list for the next order."
+        )
         assert isinstance(chosen_server, int) and chosen_server in positions, (
             f"choose returned {chosen_server!r:.60}, which is not in `servers`."
         )
@@ -146,7 +154,7 @@ def check_two_choices(find: Callable[[str], Any], rng: Random) -> str:
     )
     assert mean <= TARGET_RESPONSE_SECONDS, f"{summary} {_explain_slowness(decisions, ids)}"
 
-    ids += rng.sample(FURTHER_IDS, rng.randint(40, 90))
+    ids += rng.sample(FURTHER_IDS, rng.randint(*FURTHER_SERVERS))
     rng.shuffle(ids)
     mean, decisions = _simulate_policy(choose, ids, rng.getrandbits(32))
     assert mean <= TARGET_RESPONSE_SECONDS, (
