@@ -222,6 +222,82 @@ class Chatterbox(Villager):
         if self.tries <= 1000:
             self.after(0.1, self.tell)
 """
+STOPS_AFTER_A_DAY = """
+class Chatterbox(Villager):
+    def tell(self):
+        super().tell()
+        if self.now < 86_400:
+            self.after(0.1, self.tell)
+"""
+BELIEVES_ONLY_AT_THE_TIMEOUT = """
+class Ada(Ada):
+    has_answer = False
+
+    def give_up(self):
+        self.thinks = "alive" if self.has_answer else "dead"
+
+    def relieved(self, msg, sender):
+        self.has_answer = True
+"""
+CALLS_BOB = """
+class Ada(Node):
+    async def start(self):
+        self.thinks = "no idea"
+        try:
+            await self.call("bob", Question(), timeout=60)
+            self.thinks = "alive"
+        except TimeoutError:
+            self.thinks = "dead"
+"""
+GIVES_UP_AFTER_A_DAY = """
+class Considerate(Considerate):
+    def start(self):
+        super().start()
+        self.after(86_400, self.give_up)
+
+    def give_up(self):
+        self.unconfirmed.clear()
+"""
+REMINDS_EVERY_HOUR = """
+class Considerate(Considerate):
+    def start(self):
+        super().start()
+        if self.id == "n1":
+            self.every(3600, self.broadcast, Rumour(text="snow is coming"))
+"""
+KEEPS_AN_IDLE_TIMER = """
+class Considerate(Considerate):
+    def tell(self):
+        self.heard = True
+        self.every(0.2, self.remind)
+
+    def remind(self):
+        for peer in sorted(self.unconfirmed):
+            self.send(peer, Rumour(text="snow is coming"))
+"""
+STOPS_WHEN_THANKED = """
+class Thanks(Message):
+    pass
+
+class Chatterbox(Villager):
+    def start(self):
+        super().start()
+        self.unconfirmed = set(self.peers)
+
+    def tell(self):
+        self.heard = True
+        for peer in sorted(self.unconfirmed):
+            self.send(peer, Rumour(text="snow is coming"))
+        self.after(0.1, self.tell)
+
+    def listen(self, msg, sender):
+        super().listen(msg, sender)
+        return Thanks()
+
+    @on(Thanks)
+    def thanked(self, msg, sender):
+        self.unconfirmed.discard(sender)
+"""
 
 
 @pytest.mark.usefixtures("slow")
@@ -235,6 +311,11 @@ class Chatterbox(Villager):
         in_audit("peace and quiet", GIVES_UP_AFTER_A_MINUTE, "never heard"),
         in_audit("peace and quiet", GIVES_UP_AFTER_A_THOUSAND_TRIES, "never heard"),
         in_audit("rumour", REPEATS_A_THOUSAND_TIMES, "never heard"),
+        in_audit("rumour", STOPS_AFTER_A_DAY, "never heard"),
+        in_audit("patience", BELIEVES_ONLY_AT_THE_TIMEOUT, "only after"),
+        in_audit("peace and quiet", GIVES_UP_AFTER_A_DAY, "never heard"),
+        in_audit("peace and quiet", REMINDS_EVERY_HOUR, "still sends"),
+        in_audit("rumour", STOPS_WHEN_THANKED, "forgot the rumour"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )
@@ -249,6 +330,8 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
         ("rumour", REPEATS_IN_A_LOOP),
         ("patience", ASKS_AGAIN),
         ("peace and quiet", CALLS_EACH_PEER),
+        in_audit("patience", CALLS_BOB),
+        in_audit("peace and quiet", KEEPS_AN_IDLE_TIMER),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

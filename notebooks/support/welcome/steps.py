@@ -29,6 +29,7 @@ from labkit.view.director import join_names
 from .challenges import describe_village
 
 ONE_HOUR = 3600.0  # seconds: longer than any reasonable timeout
+YEAR = 365 * 86_400.0  # seconds
 MAX_ROUND_TRIP = 0.05  # seconds, with the default latency
 SLOW_REPLIES = 5  # runs in which Bob's answer is late, but still in time
 SPREAD_TIME = 5.0  # seconds in which the rumour must spread through a connected village
@@ -41,13 +42,18 @@ VILLAGE_SIZES = (8, 3, 5, 5)
 
 
 def spread(s: Scenario) -> None:
-    """Run a village that loses most messages, or one in which a villager is hard to reach."""
-    trouble = s.draw(trouble=("loss",) * 6 + ("heavy loss",) * 4 + ("outage", "detour") * 2)
+    """Run a village that loses most messages, or in which a villager is cut off or restarts."""
+    trouble = s.draw(
+        trouble=("restart",) + ("loss",) * 5 + ("heavy loss",) * 4 + ("outage", "detour") * 2
+    )
     s.cluster.link(loss=0.9 if trouble == "heavy loss" else 0.6)
     if trouble == "outage":
         s.isolate(s.random.choice(s.nodes()))
         s.wait(1.0, up_to=4.0)
         s.cluster.heal()
+    elif trouble == "restart":
+        s.wait(2 * SPREAD_TIME)  # By then, everybody knows that everybody has heard the rumour.
+        s.restart(s.others("n1")[0])
     elif trouble == "detour":
         # Only one neighbour, who has known the rumour for a long time, can tell the hermit.
         hermit, neighbour, *_ = s.others("n1")
@@ -63,8 +69,18 @@ def _affordable_outage(s: Scenario) -> float:
     return max(OUTAGES) if len(s.nodes()) == min(VILLAGE_SIZES) else min(OUTAGES)
 
 
+def _pause_for_a_year(s: Scenario) -> None:
+    """Outlast any deadline. The pause saves simulating a year of repetitions."""
+    for villager in s.nodes():
+        s.cluster.pause(villager)
+    s.wait(YEAR)
+    for villager in s.nodes():
+        s.cluster.resume(villager)
+    s.wait(1.0)  # The overdue timers expire.
+
+
 def _cut_off(s: Scenario, hermits: list[str], seconds: float) -> None:
-    """Isolate some villagers for a time. The longest outage also lasts for many attempts."""
+    """Isolate some villagers for a time. The longest outage lasts for many attempts and a year."""
     end = s.now + seconds
     s.isolate(*hermits)
     other_side = s.others(*hermits) if "n1" in hermits else hermits
@@ -74,6 +90,8 @@ def _cut_off(s: Scenario, hermits: list[str], seconds: float) -> None:
         if not s.wait_until(attempt, SETTLE_TIME, may_time_out="n1 need not keep sending"):
             break
     s.wait(max(0.0, end - s.now))
+    if seconds == max(OUTAGES):
+        _pause_for_a_year(s)
     s.cluster.heal()
 
 
@@ -85,7 +103,11 @@ def spread_and_settle(s: Scenario) -> None:
         s.wait(0.1, up_to=0.15)  # The first copies are on their way, or have just arrived.
     if hermit_count:
         _cut_off(s, s.others()[:hermit_count], s.draw(outage=OUTAGES))
-    s.wait(SETTLE_TIME + SILENCE)
+    s.wait(SETTLE_TIME)
+    breaks_silence = s.sends()
+    s.wait(SILENCE)
+    if not breaks_silence():
+        _pause_for_a_year(s)  # A villager may have set a timer for much later.
 
 
 everybody_hears = Rule(
@@ -111,9 +133,15 @@ def _find_uninformed_nodes(past: Past) -> Violation | None:
     if not uninformed_nodes:
         return None
     for node in uninformed_nodes:
-        if copies := past.received(node, "Rumour"):
+        if copies := past.received(node, "Rumour", since=past.boots(node)[-1].time):
             text = f"{node} has received the rumour, but its `heard` is not True at the end"
             return Violation(text, [node], diagnosis="unset", evidence=cite_stall(past, copies[0]))
+    first_boot, *restarts = past.boots(uninformed_nodes[0])
+    if restarts and past.received(first_boot.node, "Rumour"):
+        text = f"{first_boot.node} forgot the rumour when it restarted, and never heard it again"
+        hint = "A villager who has known the rumour may need it again, so keep repeating it"
+        evidence = [cite(restarts[-1], f"{first_boot.node} starts again, with an empty memory")]
+        return Violation(text, [first_boot.node], hint, "forgotten", evidence=evidence)
     attempts = past.sent(to=uninformed_nodes[0])
     evidence = cite_stall(past, attempts[-1] if attempts else "n1")
     hint = ""
@@ -194,6 +222,11 @@ def _check_late_answer(find: Callable[[str], Any], timeout: float, delay: float)
     assert "dead" not in beliefs and beliefs[-1] == "alive", (
         f"Bob's answer arrives after {delay:.2f} s, which is within Ada's timeout of {timeout:g} "
         f"s. But she thinks {', then '.join(map(repr, beliefs[:4]))}"
+    )
+    relieved_at = next(time for time, belief in timed_beliefs if belief == "alive")
+    assert relieved_at <= delay + MAX_ROUND_TRIP, (
+        f'Bob\'s answer arrives after {delay:.2f} s, but Ada thinks "alive" only after '
+        f"{relieved_at:.2f} s. Set self.thinks as soon as the answer arrives"
     )
 
 
