@@ -186,6 +186,58 @@ class Waiter(Waiter):
         self.is_busy = False
         return reply
 """
+ANSWERS_A_THOUSAND_COPIES = """
+class DeduplicatingShop(DeduplicatingShop):
+    copies = 0
+
+    def order(self, msg, sender):
+        self.copies = self.copies + 1 if msg.number in self.charged else 0
+        if self.copies < 1000:
+            return super().order(msg, sender)
+"""
+GIVES_UP_AFTER_A_DAY = """
+class RetryingClient(RetryingClient):
+    async def start(self):
+        self.cups = 0
+        for number in range(1, 101):
+            self.served = False
+            deadline = self.now + 86_400
+            while not self.served and self.now < deadline:
+                await self.ask_for(number)
+"""
+ASKS_AGAIN_AFTER_THE_COFFEE = """
+class RetryingClient(RetryingClient):
+    async def start(self):
+        self.cups = 0
+        for number in range(1, 101):
+            self.served = False
+            while not self.served:
+                await self.ask_for(number)
+                await self.ask_for(number)
+            self.cups = number
+"""
+BACKS_OFF = """
+class RetryingClient(RetryingClient):
+    async def start(self):
+        self.cups = 0
+        pause = 0.01
+        while self.cups < 100:
+            self.served = False
+            await self.ask_for(self.cups + 1)
+            pause = 0.01 if self.served else min(2 * pause, 5)
+            await self.sleep(pause)
+"""
+HAS_TWENTY_SLIPS = """
+class Waiter(Waiter):
+    @on(Buy)
+    async def buy(self, msg, sender):
+        self.guests += 1
+        slips = vars(self).setdefault("slips", {})
+        slot = self.guests % 20
+        slips[slot] = self.guests
+        reply = await self.call("bar", Brew(drink=msg.drink), timeout=1)
+        return Bill(number=slips[slot], euros=reply.euros)
+"""
 
 
 @pytest.mark.usefixtures("slow")
@@ -204,6 +256,10 @@ class Waiter(Waiter):
         ),
         ("bills", WAITER.replace("timeout=1", "timeout=0.6"), "TimeoutError"),
         ("bills", REMEMBERS_PRICES, "has not made"),
+        in_audit("once", ANSWERS_A_THOUSAND_COPIES, "still waiting"),
+        in_audit("retry", GIVES_UP_AFTER_A_DAY, "of 100 coffees"),
+        in_audit("retry", ASKS_AGAIN_AFTER_THE_COFFEE, "already has it"),
+        in_audit("bills", HAS_TWENTY_SLIPS, "got the bill with"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )
@@ -217,6 +273,7 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     [
         in_audit("once", LAST_NUMBER.format(">")),
         ("bills", ONE_DRINK_AT_A_TIME),
+        in_audit("retry", BACKS_OFF),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -37,12 +37,15 @@ ORDERS = 100  # the number of coffees that Ann orders
 ATTACK_SECONDS = 1.5  # Without faults, she needs about twice as long for them.
 CALM_SECONDS = 5.0  # enough for all of them at the highest latency
 ATTACKS = 20  # as many as take about half a second
-TEN_YEARS = 3650 * 86_400.0  # seconds: a copy that is so late outlasts a shop that forgets
+TEN_YEARS = 3650 * 86_400.0  # seconds: longer than any deadline that a learner would set
 LATE_COPIES = 5
+# The seconds for which all coffees are lost. The last outlasts a thousand retries.
+COFFEE_LOSSES = (12.0, 12.0, 12.0, 110.0)
 # The story's guests, in the order in which they arrive. Bob's tea is ready before Ann's coffee.
 DRINKS = {"ann": "coffee", "bob": "tea", "cleo": "tea"}
 GUESTS = (*DRINKS, "dan", "eve", "finn", "gus", "hal")
 GUEST_TIMEOUT = 20.0  # seconds: enough for a waiter who serves one guest at a time
+RUSH_SIZE = 40  # guests who wait at once: more than a table of fixed size is likely to hold
 SLOW_BAR_LATENCY = 0.28  # seconds each way, with which a coffee takes just under a second
 
 
@@ -57,7 +60,7 @@ def _wait_for_order(s: Scenario) -> None:
 def year(s: Scenario) -> None:
     """Run a hundred orders over a link that drops one message in five.
 
-    In some runs the line is also dead for a while, which defeats a limit on retries.
+    In some runs the line is also dead for a while, which defeats a limit on retries or time.
     """
     s.cluster.link(loss=0.2)
     outage = s.draw(outage=(OUTAGES[1], 0.0, 0.0, 0.0, *OUTAGES))
@@ -65,6 +68,11 @@ def year(s: Scenario) -> None:
         _wait_for_order(s)
         s.cluster.link("ann", "shop", cut=True)
         s.wait(outage)
+        if outage == max(OUTAGES):
+            s.cluster.pause("ann")  # This saves simulating ten years of retries.
+            s.wait(TEN_YEARS)
+            s.cluster.resume("ann")
+            s.wait(1.0)
         s.cluster.heal()
     s.cluster.run(YEAR_SECONDS + outage)
 
@@ -80,7 +88,7 @@ def bad_line(s: Scenario) -> None:
     elif trouble == "lost coffees":
         _wait_for_order(s)
         s.cluster.link("shop", "ann", one_way=True, cut=True)
-        s.wait(OUTAGES[0])
+        s.wait(s.draw(seconds=COFFEE_LOSSES))
         s.cluster.heal()
     else:
         s.cluster.keep_messages()
@@ -154,6 +162,29 @@ def _wrong_cups(past: Past) -> Violation | None:
         return Violation(text, ["ann"], hint=hint, diagnosis="miscounted")
     served = {coffee["number"] for coffee in past.received("ann")}
     return _missing_coffees(past) if attempts.keys() - served else None
+
+
+no_needless_retry = Rule("No needless retry", "Ann stops asking for a coffee once she has it.")
+
+
+@no_needless_retry.on_change("cups")
+def _note_coffee(past: Past, step: Step) -> None:
+    if step.message and step.message.kind == "Coffee":
+        past.memory.setdefault(step.message["number"], step)
+
+
+@no_needless_retry.on_end
+def _find_needless_retry(past: Past) -> Violation | None:
+    """This is checked at the end, because `every_cup` explains most mistakes better."""
+    for order in past.sent("ann", "Order"):
+        number = order["number"]
+        arrival = past.memory.get(number)
+        if arrival and arrival.first < order.seq:
+            text = f"Ann asks for coffee {number} again, although she already has it"
+            evidence = [cite(order, text), cite(arrival, f"Ann gets coffee {number}")]
+            hint = "The shop charges for every order, so retry only after a timeout"
+            return Violation(text, ["ann"], hint, evidence=evidence, at=order.step)
+    return None
 
 
 at_most_once = Rule("At most once", "Ann is never charged twice for one order.")
@@ -276,13 +307,21 @@ def report_bill(trace: Trace) -> str:
 
 
 def guests(s: Scenario) -> None:
-    """Let the story's three guests order, or two crowds, in which some guests come back."""
-    crowd_size = s.draw(crowd_size=(0, 2, 3, 4, 6, len(GUESTS)))
+    """Let the story's three guests order, or a rush, or two crowds of which some come back."""
+    crowd_size = s.draw(crowd_size=(0, 2, 3, 4, 6, len(GUESTS), RUSH_SIZE))
     if not crowd_size:
         # Bob orders while the waiter waits for Ann's coffee, and Cleo when both have left.
         for guest, drink in DRINKS.items():
             s.invoke(guest, "waiter", "Buy", drink=drink, timeout=2.0)
             s.wait(0.1 if guest == "ann" else 2.1)
+        return
+
+    if crowd_size == RUSH_SIZE:
+        patience = 2.0 * RUSH_SIZE
+        for _ in range(RUSH_SIZE):
+            drink = s.random.choice(["coffee", "tea"])
+            s.invoke(s.idle_client(), "waiter", "Buy", drink=drink, timeout=patience)
+        s.wait(patience)
         return
 
     for bar_latency in (None, SLOW_BAR_LATENCY):
@@ -388,7 +427,7 @@ RETRY = Part(
     "Ann retries until the coffee arrives",
     points=1,
     scenario=year,
-    rules=(every_cup,),
+    rules=(every_cup, no_needless_retry),
     roles={"shop": "Shop", "ann": "RetryingClient"},
 )
 BAD_LINE = SystemModel(
@@ -420,5 +459,5 @@ STEPS = (
             outcome=describe_bill,
         ),
     ),
-    StepCheck("bills", ("Waiter",), BILLS, report_overlap, seeds=range(12), shrinking=0),
+    StepCheck("bills", ("Waiter",), BILLS, report_overlap, seeds=range(13), shrinking=0),
 )
