@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from labkit import Cluster, Node
+from tests.harness.audit import in_audit
 from tests.harness.loops import no_running_loop
 from tests.harness.units import judge, passes, rejection, solved, violations
 from notebooks.support.sockets import diagrams
@@ -135,7 +136,10 @@ async def read_frame(reader):
     length = int.from_bytes(await reader.readexactly(4))
     body = b""
     while len(body) < length:
-        body += await reader.read(length - len(body))
+        piece = await reader.read(length - len(body))
+        if not piece:
+            raise asyncio.IncompleteReadError(body, length)
+        body += piece
     return json.loads(body)
 """
 WAITS_FOR_ITS_TURN = """
@@ -178,6 +182,74 @@ async def read_frame(reader):
         return None
     return json.loads(await reader.readexactly(int.from_bytes(header)))
 """
+HIDES_A_BROKEN_FRAME = """
+async def read_frame(reader):
+    length = int.from_bytes(await reader.readexactly(4))
+    try:
+        return json.loads(await reader.readexactly(length))
+    except asyncio.IncompleteReadError:
+        return None
+"""
+WAITS_FOR_A_LOST_BODY = """
+async def read_frame(reader):
+    length = int.from_bytes(await reader.readexactly(4))
+    body = b""
+    while len(body) < length:
+        body += await reader.read(length - len(body))
+    return json.loads(body)
+"""
+DROPS_THE_LAST_ORDER = """
+async def read_frame(reader):
+    body = await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
+    if reader.at_eof():
+        raise asyncio.IncompleteReadError(body, None)
+    return json.loads(body)
+"""
+SIGNED_LENGTH = """
+async def read_frame(reader):
+    (length,) = struct.unpack(">i", await reader.readexactly(4))
+    return json.loads(await reader.readexactly(length))
+"""
+DECODES_TWICE = """
+async def read_frame(reader):
+    message = json.loads(await reader.readexactly(int.from_bytes(await reader.readexactly(4))))
+    try:
+        return json.loads(message)
+    except TypeError, ValueError:
+        return message
+"""
+STALLS_AT_AN_EMPTY_TEXT = """
+class FifoChat(FifoChat):
+    def word(self, msg, sender):
+        self.early[msg.number] = msg.text
+        while text := self.early.get(len(self.heard)):
+            self.heard.append(text)
+"""
+CLEARS_ITS_BUFFER_DAILY = """
+class FifoChat(FifoChat):
+    def start(self):
+        super().start()
+        self.every(86_400, self.tidy)
+
+    def tidy(self):
+        self.early.clear()
+"""
+BUFFERS_256_WORDS = """
+class FifoChat(FifoChat):
+    def word(self, msg, sender):
+        if msg.number < len(self.heard) + 256:
+            super().word(msg, sender)
+"""
+DELIVERS_RECURSIVELY = """
+class FifoChat(FifoChat):
+    def word(self, msg, sender):
+        if msg.number > len(self.heard):
+            self.early[msg.number] = msg
+        elif msg.number == len(self.heard):
+            self.heard.append(msg.text)
+            if msg.number + 1 in self.early:
+                self.word(self.early.pop(msg.number + 1), sender)
+"""
 
 
 @pytest.mark.usefixtures("slow")
@@ -191,6 +263,14 @@ async def read_frame(reader):
         ("frames", SHARES_A_BUFFER, "two guests"),
         ("frames", READS_PAST_THE_END, "keeps calling"),
         ("frames", HIDES_THE_END, "returns None"),
+        in_audit("frames", HIDES_A_BROKEN_FRAME, "in the middle of a frame"),
+        in_audit("frames", WAITS_FOR_A_LOST_BODY, "keeps calling"),
+        in_audit("frames", DROPS_THE_LAST_ORDER, "a whole frame"),
+        in_audit("frames", SIGNED_LENGTH, "no sign"),
+        in_audit("frames", DECODES_TWICE, "returned [7]"),
+        in_audit("order", STALLS_AT_AN_EMPTY_TEXT, "is empty"),
+        in_audit("order", CLEARS_ITS_BUFFER_DAILY, "heard only"),
+        in_audit("order", BUFFERS_256_WORDS, "heard only"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )
@@ -204,6 +284,7 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     [
         ("frames", READS_IN_A_LOOP),
         ("order", WAITS_FOR_ITS_TURN),
+        in_audit("order", DELIVERS_RECURSIVELY),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

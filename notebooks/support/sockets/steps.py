@@ -33,10 +33,15 @@ ORDERS = ["coffee", "tea", {"cake": 2}]
 LENGTH_BITS = 17  # so that the longest order's length does not fit into two bytes
 # JSON texts that are easily taken for a frame's end, or for no message at all.
 ODD_ORDERS = [0, 7, "", None, False, [], {}, " tea ", "café\n", '"}', [1, [2]], {"a": {"b": "}"}}]
+ODD_ORDERS += ["7", "null", "Tea", -2.5, True]  # These are easily changed into other values.
 STREAMS = 40
+CHATS = 33  # each length twice, and one long speech
 MAX_READS_AT_END = 100  # of a closed connection; a function that makes more is in an endless loop
 WORDS = ["I am", "not", "angry"]
-MORE_WORDS = [*WORDS, "very", "at all", "only", "tired"]
+MORE_WORDS = [*WORDS, "very", "at all", "only", "tired", ""]
+QUOTED_WORDS = 12  # the most that a verdict quotes
+BACKLOG = 280  # words: more than a small buffer holds, but few enough for a recursive answer
+YEAR = 365 * 86_400.0  # seconds
 # How the stream is split: the size of a piece in bytes, and how to say that to the learner.
 PIECE_SIZES = {1000: "in one piece", 7: "in pieces of 7 bytes", 1: "byte by byte"}
 
@@ -75,17 +80,29 @@ def _require_number(size: Any) -> int:
     return size
 
 
-def _reads_top_byte(read_frame: Callable[[Any], Coroutine[Any, Any, Any]]) -> bool:
-    """Return whether `read_frame` waits for the rest of a frame that announces 16 megabytes."""
+def _frame(order: Any) -> bytes:
+    body = json.dumps(order).encode()
+    return struct.pack(">I", len(body)) + body
+
+
+def _check_huge_length(find: Callable[[str], Any], top_byte: int) -> None:
+    """Check that `read_frame` waits for the rest of a frame that is too long to be sent here."""
     reader = _CheckingReader()
-    reader.feed_data(struct.pack(">I", 2**24 + 1) + b"7")
-    reading = read_frame(reader)
+    reader.feed_data(bytes([top_byte, 0, 0, 1]) + b"7")
+    reading = find("read_frame")(reader)
     try:
         reading.send(None)
     except StopIteration:
-        return False
-    reading.close()
-    return True
+        outcome = "returned after one more byte"
+    except ValueError:
+        outcome = "raised ValueError"
+    else:
+        reading.close()
+        return
+    raise AssertionError(
+        f"A frame began with the bytes {top_byte}, 0, 0, 1, and your function {outcome}. The "
+        'length has four bytes and no sign, which is the format ">I"'
+    )
 
 
 def _decoding(
@@ -99,8 +116,7 @@ def _decoding(
     The coroutine is driven by hand, and gets the next `size` bytes only when it has to wait. This
     yields at each such wait, at which another connection may be served.
     """
-    bodies = [json.dumps(order).encode() for order in orders]
-    stream = b"".join(struct.pack(">I", len(body)) + body for body in bodies)
+    stream = b"".join(map(_frame, orders))
     reader = _CheckingReader()
     pieces = [stream[start : start + size] for start in range(0, len(stream), size)]
     for _ in orders:
@@ -144,7 +160,8 @@ def _check_stream(find: Callable[[str], Any], orders: list[Any], size: int) -> N
         if "coroutine" in str(error):
             raise AssertionError("Every call to `readexactly` needs an `await`") from None
         raise
-    assert decoded == orders, f"The guest sent {orders}, but your function returned {decoded}"
+    is_same = repr(decoded) == repr(orders)  # `==` would take False for 0.
+    assert is_same, f"The guest sent {orders}, but your function returned {decoded}"
 
 
 def _check_long_order(find: Callable[[str], Any], order: str) -> None:
@@ -174,9 +191,27 @@ def _check_two_guests(find: Callable[[str], Any], rng: random.Random) -> None:
     )
 
 
-def _check_departure(find: Callable[[str], Any]) -> None:
+def _check_last_order(find: Callable[[str], Any]) -> None:
+    """A guest may leave before the café has read the last order."""
+    reader = _CheckingReader()
+    reader.feed_data(_frame("tea"))
+    reader.feed_eof()
+    try:
+        find("read_frame")(reader).send(None)
+    except StopIteration as done:
+        if done.value == "tea":
+            return
+    except EOFError, _EndlessReading:
+        pass
+    raise AssertionError(
+        "The guest sent a whole frame and then left, but your function does not return its message"
+    )
+
+
+def _check_departure(find: Callable[[str], Any], last_bytes: bytes) -> None:
     """The cafés below rely on the exception to notice that a guest has left."""
     reader = _CheckingReader()
+    reader.feed_data(last_bytes)
     reader.feed_eof()
     try:
         find("read_frame")(reader).send(None)
@@ -190,8 +225,9 @@ def _check_departure(find: Callable[[str], Any]) -> None:
         outcome = f"raises {type(error).__name__}"
     else:
         outcome = "keeps waiting"
+    moment = " in the middle of a frame" if last_bytes else ""
     raise AssertionError(
-        f"When the guest has left, your function {outcome}. It should raise "
+        f"When the guest has left{moment}, your function {outcome}. It should raise "
         "`asyncio.IncompleteReadError`, as `reader.readexactly(n)` does"
     )
 
@@ -208,12 +244,13 @@ def check_frames(find: Callable[[str], Any], rng: random.Random) -> str:
 
     for bits in range(5, LENGTH_BITS):
         _check_long_order(find, "m" * rng.randrange(2**bits, 2 ** (bits + 1) - 2))
-    assert _reads_top_byte(find("read_frame")), (
-        "A frame began with the bytes 1, 0, 0, 1, and your function returned after one more byte. "
-        "The length has four bytes"
-    )
+    for top_byte in (1, 128):
+        _check_huge_length(find, top_byte)
     _check_two_guests(find, rng)
-    _check_departure(find)
+    whole_frame = _frame(123)  # The beginning of its body is a message too.
+    for size in range(len(whole_frame)):
+        _check_departure(find, whole_frame[:size])
+    _check_last_order(find)
     return (
         "Your function decodes all three orders, whether they arrive in one piece or byte by byte. "
         "It also decodes other messages, short and long."
@@ -228,15 +265,44 @@ def chat(s: Scenario) -> None:
     word_count = s.draw(word_count=(3,) * 8 + (4, 4, 5, 6, 8, 12, 30, 120))
     s.cluster.link(duplicate=0.3)
     s.wait(0.003)
+    if s.draw(is_long=(False,) * (CHATS - 1) + (True,)):
+        _make_long_speech(s)
+        return
     longest_delay = 0.025
     if word_count > len(WORDS):
         longest_delay = s.random.choice([0.025, 1.0, 30.0 if word_count < 20 else 1.0])
         s.cluster.link(latency=(0.005, longest_delay))
     for number in range(len(WORDS), word_count):
-        s.cluster.send(
-            "n1", "n2", s.message("Word", number=number, text=s.random.choice(MORE_WORDS))
-        )
+        _say(s, number)
     s.wait(8 * longest_delay)
+
+
+def _say(s: Scenario, number: int) -> None:
+    s.cluster.send("n1", "n2", s.message("Word", number=number, text=s.random.choice(MORE_WORDS)))
+
+
+def _make_long_speech(s: Scenario) -> None:
+    """Let many words wait for one that takes a year."""
+    s.wait(1.0)
+    s.cluster.link(latency=0.01, duplicate=0.0)
+    _say(s, len(WORDS))
+    for word in s.in_flight("Word"):
+        s.delay(word, YEAR + 0.1)
+    for position in range(1, BACKLOG + 1):
+        _say(s, len(WORDS) + position)
+    s.wait(0.05)
+    s.cluster.pause("n2")  # This saves simulating a year of polling.
+    s.wait(YEAR)
+    s.cluster.resume("n2")
+    s.wait(5.0)
+
+
+def _quote(words: list[Any]) -> str:
+    """Quote the end of a speech, in such a way that an empty text can be seen."""
+    texts = [str(word) or '""' for word in words[-QUOTED_WORDS:]]
+    if len(words) > QUOTED_WORDS:
+        return f"{len(words):,} words, which end in “{' '.join(texts)}”"
+    return f"“{' '.join(texts)}”"
 
 
 def _words_to_hear(past: Past) -> list[str]:
@@ -258,7 +324,7 @@ def _find_misordered_words(past: Past, step: Step) -> Violation | None:
     words = _words_to_hear(past)
     if step.node != "n2" or not isinstance(heard, list) or heard == words[: len(heard)]:
         return None
-    text = f"n2 heard “{' '.join(map(str, heard))}”"
+    text = f"n2 heard {_quote(heard)}"
     arrivals = [arrival for arrival in past.steps("n2") if arrival.message]
     evidence = [
         cite(arrival, describe_step(arrival), attribute="heard") for arrival in arrivals[::-1][:3]
@@ -275,7 +341,7 @@ def _find_misordered_words(past: Past, step: Step) -> Violation | None:
             evidence=evidence,
         )
     return Violation(
-        f"{text}, which is out of order: n1 said “{' '.join(words[: len(heard)])}”",
+        f"{text}, which is out of order: n1 said {_quote(words[: len(heard)])}",
         ["n2"],
         hint="Buffer a word until the earlier ones arrive",
         diagnosis="early",
@@ -296,9 +362,9 @@ def _find_missing_words(past: Past) -> Violation | None:
     heard = past.state["n2"]["heard"]
     if heard == _words_to_hear(past):
         return None
-    words = " ".join(heard) if isinstance(heard, list) else ""
-    evidence = [past.cite("n2", "heard", f"n2 has heard “{words}”")]
-    next_number = len(heard) if words else 0
+    words = heard if isinstance(heard, list) else []
+    evidence = [past.cite("n2", "heard", f"n2 has heard {_quote(words)}")]
+    next_number = len(words)
     arrivals = [
         step
         for step in past.steps("n2")
@@ -308,7 +374,9 @@ def _find_missing_words(past: Past) -> Violation | None:
     hint = ""
     if arrivals and arrivals[0].seq < evidence[0].seq:
         hint = "After you deliver a word, check whether the next one has already arrived"
-    text = f"n2 heard only “{words}”, but n1 said “{' '.join(_words_to_hear(past))}”"
+    text = f"n2 heard only {_quote(words)}, but n1 said {_quote(_words_to_hear(past))}"
+    if _words_to_hear(past)[next_number : next_number + 1] == [""]:
+        text += f". The text of word {next_number} is empty"
     return Violation(text, ["n2"], hint, evidence=evidence)
 
 
@@ -331,6 +399,7 @@ STEPS = (
             "n2 hears “I am not angry” in every run, and longer speeches in order too. TCP also "
             "numbers its data and buffers early arrivals."
         ),
-        seeds=range(32),
+        seeds=range(CHATS),
+        shrinking=3000,  # ample for a short speech, and the long one is too costly to repeat
     ),
 )
