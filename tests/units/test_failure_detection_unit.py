@@ -163,6 +163,54 @@ def is_missing(reports):
     newest = max(report.number for report in recent)
     return any(report.missing for report in recent if report.number == newest)
 """
+SAMPLES_THE_EVENING = """
+def patience(waits, model_answer=patience):
+    return 1.1 * model_answer(waits[-15_000:])
+"""
+WAITS_TEN_MINUTES_AT_MOST = """
+def patience(waits, model_answer=patience):
+    return min(model_answer(waits), 600)
+"""
+ALARM_RUNS_OUT_AFTER_A_DAY = """
+class Listener(Listener):
+    def start(self):
+        super().start()
+        self.ending = self.after(1e12, setattr, self, "alarm", False)
+
+    def worry(self):
+        self.alarm = True
+        self.ending.reset(86_400)
+"""
+IGNORES_A_QUICK_HEARTBEAT = """
+class Listener(Listener):
+    heard_at = -10
+
+    def hear(self, msg, sender):
+        if self.now - self.heard_at > 5:
+            self.heard_at = self.now
+            super().hear(msg, sender)
+"""
+POLLS_FOR_AN_HOUR = """
+class Listener(Node):
+    async def start(self):
+        self.heard_at = 0
+        for _ in range(3600):
+            self.alarm = self.now - self.heard_at > 20
+            await self.sleep(1)
+
+    @on(AllWell)
+    def hear(self, msg, sender):
+        self.heard_at = self.now
+"""
+DISCARDS_OLD_REPORTS = """
+def is_missing(reports, model_answer=is_missing):
+    now = max(report.time for report in reports)
+    return model_answer([report for report in reports if report.time > now - 86_400])
+"""
+PACKS_THE_NUMBER = """
+def is_missing(reports):
+    return max((report.number % 2**32, report.missing) for report in reports)[1]
+"""
 
 
 @pytest.mark.usefixtures("slow")
@@ -193,6 +241,13 @@ def is_missing(reports):
             "instead of",
         ),
         ("whom to believe", READS_THE_LAST_FIFTY, "a list of 150 reports"),
+        in_audit("timeout", SAMPLES_THE_EVENING, "too late"),
+        in_audit("timeout", WAITS_TEN_MINUTES_AT_MOST, "too late"),
+        in_audit("silence", ALARM_RUNS_OUT_AFTER_A_DAY, "The alarm stops"),
+        in_audit("silence", IGNORES_A_QUICK_HEARTBEAT, "The alarm goes off"),
+        in_audit("silence", POLLS_FOR_AN_HOUR, "no alarm"),
+        in_audit("whom to believe", DISCARDS_OLD_REPORTS, "instead of"),
+        in_audit("whom to believe", PACKS_THE_NUMBER, "instead of"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )
@@ -206,6 +261,10 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     [
         ("timeout", INTERPOLATES),
         ("silence", POLLS_THE_CLOCK),
+        in_audit(
+            "whom to believe",
+            "def is_missing(rs): return max((r.number, r.missing) for r in rs)[1]",
+        ),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -34,11 +34,13 @@ RADIOS: dict[str, Callable[[random.Random], float]] = {
     "by satellite": lambda rng: 2.0 + rng.gammavariate(2, 0.5),
     "in the harbour": lambda rng: round(rng.lognormvariate(-5.0, 1.0), 3),
     "on a steady channel": lambda rng: rng.uniform(0.8, 1.0),
-    "on a crowded channel": lambda rng: rng.lognormvariate(1.0, 1.5),
+    "on a crowded channel": lambda rng: rng.lognormvariate(4.0, 1.5),
     "among islands": lambda rng: rng.uniform(0.5, 1.0) * (60 if rng.random() < 0.004 else 1),
 }
 # The range of the number of replies in a day, for each radio in turn.
 REPLY_COUNTS = ((15_000, 25_000), (4_000, 6_000), (30_000, 40_000))
+# When each radio in turn has its slowest replies, so that no part of the list stands for all of it.
+SQUALL_TIMES = (0.5, 0.0, 1.0, 0.2)
 # The task asks for about one late reply in a thousand, and states these tolerances.
 MAX_LATE_PER_THOUSAND = 2
 MAX_TIMEOUT_FACTOR = 1.25
@@ -46,12 +48,22 @@ MAX_TIMEOUT_FACTOR = 1.25
 MIN_LATE_PER_THOUSAND = 0.5
 
 
+def _bunch_slowest(waits: list[float], time_of_day: float) -> list[float]:
+    """Move the slowest hundredth of the replies to one time of the day, which is from 0 to 1."""
+    threshold = sorted(waits)[int(0.99 * len(waits))]
+    slow = [wait for wait in waits if wait > threshold]
+    others = [wait for wait in waits if wait <= threshold]
+    position = int(time_of_day * len(others))
+    return others[:position] + slow + others[position:]
+
+
 def check_timeout(find: Callable[[str], Any], rng: random.Random) -> str:
     """Check a timeout against the times that it was chosen from, so that luck plays no part."""
     timeouts = []
-    for (conditions, round_trip), counts in zip(RADIOS.items(), cycle(REPLY_COUNTS)):
+    days = zip(RADIOS.items(), cycle(REPLY_COUNTS), cycle(SQUALL_TIMES))
+    for (conditions, round_trip), counts, squall_time in days:
         waits = [round_trip(rng) for _ in range(rng.randint(*counts))]
-        timeout = find("patience")(list(waits))
+        timeout = find("patience")(_bunch_slowest(waits, squall_time))
         assert isinstance(timeout, int | float), (
             f"patience(waits) returned {timeout!r}: return a number of seconds."
         )
@@ -79,10 +91,19 @@ HEARTBEAT_INTERVAL = 10.0
 MAX_DELAY = 2.0
 TIMEOUT = 20.0
 GRACE_SECONDS = 1.01  # for solutions that poll the clock once a second
+UNEVEN_DELAY = 15.0  # with which two heartbeats can arrive together
+LONG_VOYAGE = 3 * 3600.0  # over a thousand heartbeats
+YEAR = 365 * 86_400.0
+# A long wait is not prolonged after so many steps: a guard that polls is costly to simulate.
+STEPS_PER_WAIT = 6000
+VOYAGES = range(1, 14)
 
 
 def capsize(s: Scenario) -> None:
     """The boat capsizes and resumes her heartbeats: once, or several times for any duration."""
+    if s.draw(is_long=(True,) + (False,) * (len(VOYAGES) - 1)):
+        _sail_for_long(s)
+        return
     accident_count = s.draw(accident_count=(8, 1, 1, 2, 3, 5))
     if accident_count == 1:
         s.wait(60, up_to=60 + HEARTBEAT_INTERVAL)
@@ -98,6 +119,26 @@ def capsize(s: Scenario) -> None:
             s.wait(s.random.choice([1.5, 2.5, 20]) * HEARTBEAT_INTERVAL)
         s.crash("boat")
     s.wait(30)
+
+
+def _sail_for_long(s: Scenario) -> None:
+    """The boat sails for hours with an uneven radio, and is then missing for a year."""
+    s.cluster.link(latency=(0.2, UNEVEN_DELAY))
+    _wait_at_most(s, LONG_VOYAGE)
+    s.crash("boat")
+    _wait_at_most(s, YEAR)
+    s.restart("boat")
+    s.wait(60)
+
+
+def _wait_at_most(s: Scenario, seconds: float) -> None:
+    """Double the time waited so far, until it reaches `seconds` or has become costly."""
+    step_limit = s.cluster.loop.steps_taken + STEPS_PER_WAIT
+    waited = 0.0
+    while waited < seconds and s.cluster.loop.steps_taken < step_limit:
+        extension = min(max(waited, 2 * TIMEOUT), seconds - waited)
+        s.wait(extension)
+        waited += extension
 
 
 def _alarm_changes(past: Past) -> list[Step]:
@@ -219,13 +260,14 @@ def _lists_of_reports(report: Any, rng: random.Random) -> Iterator[tuple[Any, ..
         yield from product(possible_reports, repeat=length)
 
     for length in Counter(LIST_COUNTS).elements():
-        lowest = rng.choice([1, 8, 98, rng.randint(200, 100_000)])
-        spread = rng.choice([1, 3, 1000])
+        lowest = rng.choice([1, 8, 98, rng.randint(200, 100_000), 2 ** rng.choice([8, 16, 32]) - 1])
+        spread = rng.choice([1, 3, 1000, 10**6])
+        clock_error = rng.choice([5000, 10**9])  # seconds
         share_missing = rng.random()
         yield tuple(
             report(
                 missing=rng.random() < share_missing,
-                time=float(rng.randrange(5000)),
+                time=float(rng.randrange(clock_error)),
                 number=lowest + rng.randint(0, spread),
             )
             for _ in range(length)
@@ -279,7 +321,7 @@ STEPS = (
             latency=(0.2, MAX_DELAY),
         ),
         report_alarm,
-        seeds=range(1, 13),
+        seeds=VOYAGES,
         focus=SILENCE_FOCUS,
     ),
     StepCheck("whom to believe", ("is_missing",), Seeded(check_reports)),
