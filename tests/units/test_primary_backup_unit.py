@@ -294,6 +294,73 @@ class SyncPrimary(Office):
                 pass
         return Seat(number=number)
 """
+CONFIRMS_AFTER_A_DAY = """
+class SyncPrimary(Office):
+    @on(Buy)
+    async def buy(self, msg, sender):
+        self.sold += 1
+        number = self.sold
+        deadline = self.now + 86_400
+        while self.now < deadline:
+            try:
+                await self.call("backup", Sold(number=number), timeout=0.1)
+                break
+            except TimeoutError:
+                pass
+        return Seat(number=number)
+"""
+TAKES_ANY_ACK = """
+class SyncPrimary(Office):
+    is_busy = False
+
+    @on(Buy)
+    async def buy(self, msg, sender):
+        while self.is_busy:
+            await self.sleep(0.05)
+        self.is_busy = True
+        self.is_acknowledged = False
+        self.sold += 1
+        while not self.is_acknowledged:
+            self.send("backup", Sold(number=self.sold))
+            await self.sleep(0.06)
+        self.is_busy = False
+        return Seat(number=self.sold)
+
+    @on(Ack)
+    def acknowledged(self, msg, sender):
+        self.is_acknowledged = True
+"""
+SELLS_SEAT_ZERO = """
+class SyncPrimary(SyncPrimary):
+    async def buy(self, msg, sender):
+        seat = await super().buy(msg, sender)
+        return Seat(number=seat.number - 1)
+"""
+STEPS_DOWN_AFTER_A_DAY = """
+class FencingBackup(FencingBackup):
+    def buy(self, msg, sender):
+        self.sold_at = self.now
+        return super().buy(msg, sender)
+
+    def hear(self, msg, sender):
+        self.in_charge = self.in_charge and self.now < self.sold_at + 86_400
+        return super().hear(msg, sender)
+"""
+IGNORES_A_RESENT_SALE = """
+class FencingBackup(FencingBackup):
+    def hear(self, msg, sender):
+        if msg.number > self.sold:
+            return super().hear(msg, sender)
+"""
+TAKES_OVER_IN_A_LULL = """
+class FencingBackup(FencingBackup):
+    heard_at = 0
+
+    def hear(self, msg, sender):
+        self.in_charge = self.in_charge or self.now > self.heard_at + 5
+        self.heard_at = self.now
+        return super().hear(msg, sender)
+"""
 
 
 @pytest.mark.usefixtures("slow")
@@ -307,6 +374,12 @@ class SyncPrimary(Office):
         in_audit("one seller", REMEMBERS_THE_OLD_COUNT, "had taken over"),
         in_audit("one seller", BELIEVES_THE_LAST_REPORT, "seat"),
         in_audit("wait for the backup", RESENDS_A_THOUSAND_TIMES, "had not heard"),
+        in_audit("wait for the backup", CONFIRMS_AFTER_A_DAY, "had not heard"),
+        in_audit("wait for the backup", TAKES_ANY_ACK, "had not heard"),
+        in_audit("wait for the backup", SELLS_SEAT_ZERO, "numbered from 1"),
+        in_audit("one seller", STEPS_DOWN_AFTER_A_DAY, "had taken over"),
+        in_audit("one seller", IGNORES_A_RESENT_SALE, "does not acknowledge"),
+        in_audit("one seller", TAKES_OVER_IN_A_LULL, "does not acknowledge"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -18,6 +18,7 @@ from labkit.authoring import (
     Violation,
     cite,
     cite_stall,
+    describe_step,
 )
 
 from .challenges import describe_backup, describe_sales
@@ -28,6 +29,7 @@ OUTAGE = 1.5  # seconds: long enough for a fan to try the backup, and return to 
 # An office that gives up within a run of `cable` would make a correct `FencingBackup` fail there.
 LONG_OUTAGE = 60.0
 MANY_ATTEMPTS = 1100  # That outage also outlasts an office that gives up after a thousand.
+YEAR = 365 * 86_400.0  # seconds
 SELLING_TIME = 60.0  # seconds: enough for all seats, even if the office is slow to resend
 FAN_TIMEOUT = 0.5
 FAILOVER_SECONDS = 0.55  # just over a fan's timeout
@@ -48,11 +50,21 @@ def _wait_for_seats(s: Scenario, count: int) -> None:
     )
 
 
+def _pause_for_a_year(s: Scenario) -> None:
+    """Outlast any deadline. The pause saves simulating a year of retries."""
+    for node in s.nodes():
+        s.cluster.pause(node)
+    s.wait(YEAR)
+    for node in s.nodes():
+        s.cluster.resume(node)
+    s.wait(FAILOVER_SECONDS)  # The overdue timers expire.
+
+
 def fire(s: Scenario) -> None:
     """Lose messages between the offices, and in most runs crash the primary.
 
     The fans cannot fail over before the crash. In some runs, the link between the offices fails
-    entirely before it, which defeats an office that stops waiting after some attempts.
+    entirely before it, which defeats an office that stops waiting after a while.
     """
     outage, burns = s.draw(outage=(0.0, 0.0, 0.0, OUTAGE, LONG_OUTAGE), burns=(True, False))
     s.cluster.link("office", "backup", loss=0.3)
@@ -61,7 +73,9 @@ def fire(s: Scenario) -> None:
     if outage:
         s.cluster.link("office", "backup", loss=1.0)
         s.wait(OUTAGE)
-    if outage == LONG_OUTAGE:
+    if outage == OUTAGE:
+        _pause_for_a_year(s)
+    elif outage == LONG_OUTAGE:
         _set_loss_of_fans(s, "office", 1.0)  # Each further request would be resent all that time.
         _outlast_the_office(s)
         _set_loss_of_fans(s, "office", 0.0)
@@ -88,13 +102,27 @@ def _outlast_the_office(s: Scenario) -> None:
 
 
 def _lose_single_messages(s: Scenario) -> None:
-    """Let Cleo buy two seats: one whose report is lost, and one whose acknowledgement is lost."""
-    for kind in ("Sold", "Ack"):
-        s.wait(OUTAGE)
-        s.invoke("cleo", "office", "Buy", timeout=FAN_TIMEOUT)
-        if message := s.wait_until(s.sends(kind), FAN_TIMEOUT, may_time_out="a rule reports that"):
-            s.drop(message)
+    """Let Cleo buy two seats: one whose acknowledgement is late, and one whose report is lost.
+
+    The late acknowledgement arrives during the second sale, for which it must not count.
+    """
+    if late_ack := _sell_to_cleo_until(s, "Ack"):
+        s.delay(late_ack, SELLING_TIME)
+    if report := _sell_to_cleo_until(s, "Sold"):
+        s.drop(report)
+    if late_ack:
+        s.deliver(late_ack)
     s.wait(OUTAGE)
+
+
+def _sell_to_cleo_until(s: Scenario, kind: str) -> Envelope | None:
+    """Begin a sale when the offices are idle, and return its first message of this kind."""
+    s.wait(OUTAGE)
+    s.invoke("cleo", "office", "Buy", timeout=FAN_TIMEOUT)
+    message: Envelope | None = s.wait_until(
+        s.sends(kind), FAN_TIMEOUT, may_time_out="a rule reports that"
+    )
+    return message
 
 
 def cable(s: Scenario) -> None:
@@ -127,21 +155,27 @@ def visit(s: Scenario) -> None:
     """Let Cleo buy a single seat from the backup. Later the fans return to the office.
 
     If the office has sold seats, the last report that the backup gets before her is an old one.
+    In some runs nothing happens for very long, both before and after her visit.
     """
-    is_first_sale, silence = s.draw(is_first_sale=(True, False), silence=(0.0, 10 * LONG_OUTAGE))
+    is_first_sale, has_lulls = s.draw(is_first_sale=(True, False), has_lulls=(False, True))
+    _set_loss_of_fans(s, "backup", 1.0)
     late_report = None
     if not is_first_sale:
         late_report = s.wait_until(s.sends("Sold"), FAN_TIMEOUT, may_time_out="a rule reports that")
         if late_report:
-            s.delay(late_report, 2 * SELLING_TIME)
+            s.delay(late_report, 2 * YEAR)
         _wait_for_seats(s, s.random.randint(5, SEATS))
     _set_loss_of_fans(s, "office", 1.0)
-    _set_loss_of_fans(s, "backup", 1.0)
     s.wait(FAILOVER_SECONDS)
+    if has_lulls:
+        _pause_for_a_year(s)
     if late_report:
         s.deliver(late_report)
+        s.wait(FAILOVER_SECONDS)
     s.call("cleo", "backup", "Buy", timeout=FAN_TIMEOUT)
-    s.wait(silence)
+    if has_lulls:
+        s.wait(LONG_OUTAGE)
+        _pause_for_a_year(s)
     _set_loss_of_fans(s, "office", 0.0)
     s.wait(CATCH_UP_SECONDS)
     _set_loss_of_fans(s, "backup", 0.0)
@@ -224,6 +258,14 @@ def _find_invented_sale(past: Past, report: Envelope) -> Violation | None:
     return Violation(text, ["office"], hint, "invented", evidence=[cite(report, text)])
 
 
+@replicated_first.on_send("Seat")
+def _find_invented_seat(past: Past, sale: Envelope) -> Violation | None:
+    if sale["number"] >= 1:
+        return None
+    text = f"the {sale.sender} sells seat {sale['number']}, but the seats are numbered from 1"
+    return Violation(text, [sale.sender], diagnosis="no-such-seat", evidence=[cite(sale, text)])
+
+
 one_seller = Rule("One seller", "Once the backup has sold a seat, the office makes no new sale.")
 
 
@@ -248,6 +290,32 @@ def _find_sale_after_takeover(past: Past) -> Violation | None:
                 ],
             )
     return None
+
+
+acknowledges = Rule(
+    "Replication", "Until a fan turns to the backup, it acknowledges every sale.", "liveness"
+)
+
+
+@acknowledges.on_end
+def _find_ignored_report(past: Past) -> Violation | None:
+    takeover = min(
+        (buy.delivered or 0.0 for buy in past.received("backup", "Buy")), default=past.now
+    )
+    arrivals = [
+        step
+        for step in past.steps("backup")
+        if step.message and step.message.kind == "Sold" and step.time < takeover - FAN_TIMEOUT
+    ]
+    # The backup may take its time, so an acknowledgement need not leave in the same step.
+    acks = [ack for ack in past.sent("backup", "Ack") if ack.time <= takeover]
+    if len(acks) >= len(arrivals):
+        return None
+    ignored = next(step for step in arrivals if all(ack.step is not step for ack in acks))
+    text = "the backup does not acknowledge every `Sold`, although no fan has turned to it yet"
+    hint = "A report may be late or repeated, and the office still waits for its `Ack`"
+    evidence = [cite(ignored, f"{describe_step(ignored)}, and sends no Ack")]
+    return Violation(text, ["backup"], hint, evidence=evidence)
 
 
 served = Rule(
@@ -339,7 +407,7 @@ STEPS = (
             "Only one office sells",
             points=1,
             scenario=cable,
-            rules=(*RULES, one_seller),
+            rules=(*RULES, one_seller, acknowledges),
             roles={"office": "SyncPrimary", "backup": "FencingBackup", **FANS},
         ),
         report_one_seller,
