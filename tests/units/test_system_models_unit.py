@@ -320,6 +320,7 @@ class CleverAnn(CleverAnn):
     ("step", "code", "expected"),
     [
         ("two generals", EXPECTS_SLOW_MESSENGERS, "A crossing takes 0.01"),
+        in_audit("two generals", TELEPATHY, "global or class variable"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -42,6 +42,8 @@ def check_generals(find: Find, rng: random.Random) -> str:
     valley = Valley(find("CleverAnn"), find("CleverBob"))
     try:
         run_count = _check_valley(valley, max_nights=None)
+        # Every protocol has such a run. This raises if the generals share a variable instead.
+        valley.counterexample()
         for crossing in OTHER_CROSSINGS:
             other_valley = replace(valley, seed=rng.randrange(10**6), crossing=crossing)
             run_count += _check_valley(other_valley, NIGHTS_PER_OTHER_VALLEY)
