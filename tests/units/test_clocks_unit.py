@@ -174,6 +174,39 @@ class Sharing(Sharing):
         super().keep(change)
         self.notes = dict(list(self.notes.items())[-3:])
 """
+COUNTS_IN_A_BYTE = """
+class Counting(Counting):
+    def write(self, text):
+        self.stamp %= 256
+        super().write(text)
+"""
+IGNORES_AN_EMPTY_LIST = """
+class Counting(Counting):
+    def write(self, text):
+        if text:
+            super().write(text)
+"""
+HIDES_AN_EMPTY_LIST = """
+class Sharing(Sharing):
+    def keep(self, change):
+        super().keep(change)
+        self.notes = {name: text for name, text in self.notes.items() if text}
+"""
+REMEMBERS_A_HUNDRED_NAMES = """
+class Sharing(Sharing):
+    def keep(self, change):
+        super().keep(change)
+        self.seen = set(sorted(self.seen)[-100:])
+"""
+FORGETS_AFTER_A_DAY = """
+class Sharing(Sharing):
+    def keep(self, change):
+        super().keep(change)
+        self.after(86_400, self.forget, change.name)
+
+    def forget(self, name):
+        self.seen.discard(name)
+"""
 
 
 @pytest.mark.usefixtures("slow")
@@ -186,6 +219,11 @@ class Sharing(Sharing):
         ("seen", KEEPS_TWO_VERSIONS, "but the rules give"),
         in_audit("seen", KNOWS_AN_AUTHOR_BY_THE_INITIAL, ""),
         in_audit("seen", KEEPS_THREE_VERSIONS, ""),
+        in_audit("numbers", COUNTS_IN_A_BYTE, "still sees"),
+        in_audit("numbers", IGNORES_AN_EMPTY_LIST, "not on the screen"),
+        in_audit("seen", HIDES_AN_EMPTY_LIST, "the rules give"),
+        in_audit("seen", REMEMBERS_A_HUNDRED_NAMES, "lacks"),
+        in_audit("seen", FORGETS_AFTER_A_DAY, "lacks"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

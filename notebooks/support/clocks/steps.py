@@ -35,6 +35,11 @@ SETTLE_TIME = 1.0  # seconds: longer than any message takes
 PHONES = ("ann", "bob", "cleo")
 NEWCOMERS = ("amy", "anna", "ann-marie", "jo", "joanna")  # whose names are much alike
 GROCERIES = ("milk", "eggs", "beer", "tea", "cake", "jam", "rice")
+CLEARED = ""  # the text of a list from which everything has been deleted
+# The lengths of the longest runs, which have more changes than a small counter or table holds.
+MANY_CHAINS = 120
+MANY_MOMENTS = 80
+YEAR = 365 * 86_400.0  # seconds
 SLOW_LATENCY = 3.0  # seconds
 MAX_TRANSIT = 0.1  # seconds: a timestamp that arrives over a normal link is younger
 STORY_SKEW = 60.0  # seconds by which Ann's clock is fast
@@ -55,7 +60,7 @@ def write(cluster: Cluster, *changes: tuple[str, str], run_seconds: float = SETT
 
 def in_turns(s: Scenario) -> None:
     """Make sequential changes, each by an author who has seen the previous one."""
-    chain_count = s.draw(chain_count=(12, 0, 0, 0, 2, 4, 8, 12))
+    chain_count = s.draw(chain_count=(MANY_CHAINS, 0, 0, 0, 2, 4, 8, 12, 12, 0, 2, 2, 4, 4, 8, 12))
     if chain_count:
         _pass_the_list_on(s, chain_count)
         return
@@ -72,7 +77,8 @@ def in_turns(s: Scenario) -> None:
 def _pass_the_list_on(s: Scenario, chain_count: int) -> None:
     """Make chains of changes, in which the next author may have seen only the latest one."""
     s.cluster.clock(s.random.choice(PHONES), offset=DATE)
-    lists = [", ".join(items) for size in (1, 2, 3) for items in permutations(GROCERIES, size)]
+    sizes = (1, 2, 3, 4) if chain_count == MANY_CHAINS else (1, 2, 3)
+    lists = [", ".join(items) for size in sizes for items in permutations(GROCERIES, size)]
     s.random.shuffle(lists)
     for _ in range(chain_count):
         authors = s.random.choices(PHONES, k=s.random.randint(2, 5))
@@ -87,11 +93,14 @@ def _pass_the_list_on(s: Scenario, chain_count: int) -> None:
             if any(note["text"] == text for note in on_the_way):
                 s.wait(SLOW_LATENCY)
         s.wait(2 * SLOW_LATENCY)
+    write(s.cluster, (s.random.choice(PHONES), CLEARED), run_seconds=2 * SLOW_LATENCY)
 
 
 def all_at_once(s: Scenario) -> None:
     """Make sequential and concurrent changes, and some that arrive after their replacements."""
-    moment_count = s.draw(moment_count=(30, 0, 0, 0, 3, 5, 8, 15))
+    moment_count = s.draw(
+        moment_count=(MANY_MOMENTS, 0, 0, 0, 3, 5, 8, 15, 30, 0, 3, 3, 3, 5, 8, 15)
+    )
     if moment_count:
         has_newcomers = s.draw(has_newcomers=(False,) * 12 + (True,) * 4)
         _write_at_random(s, _add_newcomers(s) if has_newcomers else PHONES, moment_count)
@@ -119,9 +128,10 @@ def _write_at_random(s: Scenario, authors: Sequence[str], moment_count: int) -> 
         for link in s.random.sample(list(permutations(authors, 2)), 2):
             s.cluster.link(*link, one_way=True, latency=s.random.choice([None, SLOW_LATENCY]))
         people = s.random.sample(authors, s.random.choice([1, 1, 2, len(authors)]))
-        changes = [(person, s.random.choice(GROCERIES)) for person in people]
+        changes = [(person, s.random.choice([*GROCERIES, CLEARED])) for person in people]
         write(s.cluster, *changes, run_seconds=s.random.choice([0.1, 0.1, SETTLE_TIME]))
-    s.wait(2 * SLOW_LATENCY)
+    s.wait(YEAR)  # The phones must still know all these changes when the next one comes.
+    write(s.cluster, (authors[0], "bread"), run_seconds=2 * SLOW_LATENCY)
 
 
 class Changes:
