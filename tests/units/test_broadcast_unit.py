@@ -180,13 +180,92 @@ class Ordered(Sorting):
     def is_stable(self, stamp):
         return all((heard + 1, peer) > (stamp, self.id) for peer, heard in self.heard.items())
 """
+BYPASSES_DELIVER = """
+class Reliable(Reliable):
+    def handle(self, post):
+        if (post.origin, post.number) not in self.seen:
+            self.seen.add((post.origin, post.number))
+            self.broadcast(post)
+            self.shown.append(post.text)
+"""
+JOINS_NAME_AND_NUMBER = """
+class Reliable(Reliable):
+    def handle(self, post):
+        if f"{post.origin}{post.number}" not in self.seen:
+            self.seen.add(f"{post.origin}{post.number}")
+            self.broadcast(post)
+            self.deliver(post)
+"""
+FORGETS_AFTER_A_DAY = """
+class Reliable(Reliable):
+    def deliver(self, post):
+        super().deliver(post)
+        self.after(86_400, self.forget, (post.origin, post.number))
+
+    def forget(self, name):
+        self.seen.discard(name)
+"""
+REMEMBERS_A_HUNDRED_POSTS = """
+class Reliable(Reliable):
+    def deliver(self, post):
+        super().deliver(post)
+        self.seen.discard((post.origin, post.number - 100))
+"""
+TELLS_TEN_PEERS = """
+class Reliable(Reliable):
+    def broadcast(self, post):
+        for peer in self.peers[:10]:
+            self.send(peer, post)
+"""
+FORGES_THE_ANSWER = """
+def confuse(chat):
+    chat.link("cleo", latency=5)
+    type_on(chat, "ann", "Pizza?")
+    chat.run(1)
+    type_on(chat, "bob", "Yes!")
+    chat.link("ann", "cleo", latency=0.1)
+    chat.send("ann", "cleo", Post(origin="bob", number=1, text="Yes!"))
+"""
+WAITS_FOR_A_DAY = """
+class Ordered(Ordered):
+    def is_stable(self, stamp):
+        since = vars(self).setdefault("_since", {}).setdefault(self.waiting[0], self.now)
+        return super().is_stable(stamp) or self.now > since + 86_400
+"""
+HOLDS_A_HUNDRED_POSTS = """
+class Ordered(Ordered):
+    def is_stable(self, stamp):
+        return super().is_stable(stamp) or len(self.waiting) > 100
+"""
+RELAYS_FROM_AN_OUTBOX = """
+class Reliable(Reliable):
+    def start(self):
+        super().start()
+        self._outbox = []
+        self.every(2, self.flush)
+
+    def broadcast(self, post):
+        self._outbox.append(post)
+
+    def flush(self):
+        while self._outbox:
+            super().broadcast(self._outbox.pop())
+"""
+SLOWS_CLEO_DOWN = """
+def confuse(chat):
+    chat.link("cleo", latency=3600)
+    type_on(chat, "ann", "Cinema?")
+    chat.run(60)
+    chat.link("bob", "cleo", latency=1, one_way=True)
+    type_on(chat, "bob", "No")
+"""
 
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code", "expected"),
     [
-        in_audit("leave nobody out", TELLS_FOUR_PEERS, "although it was posted"),
+        in_audit("leave nobody out", TELLS_FOUR_PEERS, "never shows"),
         in_audit(
             "leave nobody out",
             RELAY.format(**RIGHT_RELAY | {"name": "(post.origin, post.number % 10)"}),
@@ -206,6 +285,14 @@ class Ordered(Sorting):
         ),
         ("one order", STABLE.format("heard[-3:][0] >= stamp"), "” at "),
         in_audit("one order", BREAKS_A_TIE_BY_ITS_OWN_NAME, "Post 1 is"),
+        in_audit("leave nobody out", BYPASSES_DELIVER, "without calling"),
+        in_audit("leave nobody out", JOINS_NAME_AND_NUMBER, "although it was posted"),
+        in_audit("leave nobody out", FORGETS_AFTER_A_DAY, "but it was posted"),
+        in_audit("leave nobody out", REMEMBERS_A_HUNDRED_POSTS, "but it was posted"),
+        in_audit("leave nobody out", TELLS_TEN_PEERS, "never shows"),
+        in_audit("confuse Cleo", FORGES_THE_ANSWER, "messages of your own"),
+        in_audit("one order", WAITS_FOR_A_DAY, "” at "),
+        in_audit("one order", HOLDS_A_HUNDRED_POSTS, "” at "),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )
@@ -222,6 +309,8 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
             "one order",
             STABLE.format("all((t + 1, id) > self.waiting[0][:2] for id, t in self.heard.items())"),
         ),
+        in_audit("leave nobody out", RELAYS_FROM_AN_OUTBOX),
+        in_audit("confuse Cleo", SLOWS_CLEO_DOWN),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from itertools import pairwise, permutations
 from typing import Any
 
-from labkit import Cluster, Trace
+from labkit import Cluster, Message, Trace
 from labkit.authoring import (
     Adversary,
     Amount,
@@ -33,10 +33,13 @@ from .flat_battery import describe_chat
 
 PHONES = ("ann", "bob", "cleo", "dan", "eve")
 # The members of other groups, which are as large as `OTHER_SIZES` says.
-OTHER_PHONES = ("zoe", "max", "mia", "kim", "kai", "uma", "lou", "ida")
+# Joined into one text, post 1 of "zoe1" and post 11 of "zoe" have the same name.
+OTHER_PHONES = ("zoe1", "zoe", "max", "mia", "kim", "kai", "uma", "lou")
 OTHER_SIZES = (2, 3, 6, 8)
+CROWD = tuple(f"n{number}" for number in range(1, 25))  # too many to relay to only a few of them
 SLOW_LATENCY = 2.0  # seconds
-SLOWEST_LATENCY = 100.0  # longer than any timeout that a learner is likely to choose
+SLOWEST_LATENCY = 100.0
+FORTY_DAYS = 40 * 86_400.0  # longer than any timeout that a learner is likely to choose
 SETTLE_TIME = 10 * SLOW_LATENCY  # enough for a post to pass through every phone
 LONGEST_ATTACK = 1e6  # seconds. Idle time costs nothing, and a learner may choose a huge delay.
 # Relaying needs one copy on each link. Far more means that the copies multiply without end.
@@ -44,6 +47,8 @@ MAX_COPIES_PER_LINK = 10
 # Such a run is ended here, so that its verdict comes at once. A correct one has about 200 events.
 FLOOD_EVENTS = 3000
 COPIES_PER_CHAT = 250  # about as many as the posts of a busy chat need, whatever the group's size
+MONOLOGUE_POSTS = 270  # more than a small table, or a byte, can tell apart
+BACKLOG_POSTS = 110  # that wait for one slow post
 
 
 def post(s: Scenario, phone: str, text: str) -> None:
@@ -60,9 +65,9 @@ def _times(count: int) -> str:
     return {1: "once", 2: "twice"}.get(count, f"{count} times")
 
 
-def _groups(story: tuple[str, ...], program: str) -> SystemModel:
-    """Return a model in which half of the runs have the story's group, and the rest another."""
-    groups = [story] * len(OTHER_SIZES) + [OTHER_PHONES[:size] for size in OTHER_SIZES]
+def _groups(story: tuple[str, ...], program: str, *more: tuple[str, ...]) -> SystemModel:
+    """Return a model in which about half of the runs have the story's group."""
+    groups = [story] * len(OTHER_SIZES) + [OTHER_PHONES[:size] for size in OTHER_SIZES] + [*more]
     return SystemModel(clusters=tuple(dict.fromkeys(group, program) for group in groups))
 
 
@@ -73,18 +78,47 @@ def _story_first(model: SystemModel, run_count: int) -> list[int]:
 def any_chat(s: Scenario) -> None:
     if tuple(s.nodes()) == PHONES:
         flat_batteries(s)
+    elif tuple(s.nodes()) == CROWD:
+        two_survivors(s)
     else:
         busy_chat(s)
+
+
+def two_survivors(s: Scenario) -> None:
+    """In a large group, the author reaches only one phone, which must tell the other survivor."""
+    author, _first_receiver, *others = CROWD
+    s.crash(*s.others(among=others)[1:])
+    s.crash_at(author, "send")
+    post(s, author, "Come at 7")
+    s.wait(SETTLE_TIME)
+
+
+def _delay_one_copy(s: Scenario) -> None:
+    """Let a copy take forty days. The phones pause meanwhile, in case their timers repeat."""
+    if copies := s.in_flight("Post"):
+        s.delay(s.random.choice(copies), FORTY_DAYS + SLOWEST_LATENCY)
+    s.wait(SETTLE_TIME)
+    for phone in s.nodes():
+        s.cluster.pause(phone)
+    s.wait(FORTY_DAYS)
+    for phone in s.nodes():
+        s.cluster.resume(phone)
 
 
 def busy_chat(s: Scenario) -> None:
     """Many posts overtake each other. Then any number of phones crash, at once or in mid-send."""
     phones = s.nodes()
-    s.cluster.link(latency=(0.01, s.random.choice([SLOW_LATENCY, SLOWEST_LATENCY])), clients=False)
+    authors = s.random.choices(phones, k=COPIES_PER_CHAT // len(phones) ** 2)
+    longest_delay = s.random.choice([SLOW_LATENCY, SLOWEST_LATENCY])
+    if len(phones) == 2 and s.draw(is_monologue=(True,) + (False,) * 13):
+        authors = authors[:1] * MONOLOGUE_POSTS
+        longest_delay = SLOWEST_LATENCY
+    s.cluster.link(latency=(0.01, longest_delay), clients=False)
     settle_time = 2 * len(phones) * SLOWEST_LATENCY
-    for author in s.random.choices(phones, k=COPIES_PER_CHAT // len(phones) ** 2):
-        post(s, author, s.random.choice(["OK", "No"]))
+    for author in authors:
+        post(s, author, s.random.choice(["OK", "No", ""]))
         s.wait(0.05)
+    _delay_one_copy(s)
     s.wait(settle_time)
 
     crash_count = s.random.choice([len(phones) - 2, s.random.randrange(len(phones))])
@@ -118,6 +152,21 @@ def flat_batteries(s: Scenario) -> None:
     s.wait_until(
         lambda: len(s.cluster.trace) > FLOOD_EVENTS, SETTLE_TIME, may_time_out="there is no flood"
     )
+    if crash_count == 0:
+        assert not _bypasses_deliver(s.cluster.programs[author], s.message("Typed", text="OK")), (
+            "your phone shows a post without calling `self.deliver(post)`, which the next section "
+            "builds on"
+        )
+
+
+def _bypasses_deliver(program: Any, typed: Message) -> bool:
+    """Return whether a post appears on a screen even if `deliver` does nothing."""
+    mute_program = type(program.__name__, (program,), {"deliver": lambda self, post: None})
+    chat = Cluster(mute_program, size=2)
+    chat.limit(steps=FLOOD_EVENTS, seconds=1.0, still=FLOOD_EVENTS)
+    chat.client("c1").invoke("n1", typed)
+    chat.run(SETTLE_TIME)
+    return any(step.after["shown"] for step in Past.of(chat.trace).steps())
 
 
 integrity = Rule("Integrity", "A phone delivers a post at most once, and only if it was written.")
@@ -247,6 +296,9 @@ def check_confusion(find: Callable[[str], Any]) -> tuple[str, Trace]:
         for fault in past.faults
     )
     assert only_delays, "Change only the latency of links. Other faults do not count."
+    assert all(entry.action != "send" for entry in chat.inputs), (
+        "Change only the latency of links. You may not send messages of your own."
+    )
     assert [call.node for call in past.calls] == ["ann", "bob"], (
         "Post twice with `type_on`: first Ann's question, and then Bob's answer."
     )
@@ -273,10 +325,22 @@ def check_confusion(find: Callable[[str], Any]) -> tuple[str, Trace]:
     return feedback, chat.trace
 
 
+def _build_backlog(s: Scenario) -> None:
+    """Let many posts reach a phone before the one that they must follow."""
+    first_author, talker, reader = s.others()
+    s.cluster.link(first_author, reader, one_way=True, latency=SLOWEST_LATENCY)
+    for number, author in enumerate([first_author] + [talker] * BACKLOG_POSTS):
+        post(s, author, f"claim {number}")
+        s.wait(0.1)
+    s.wait(2 * SLOWEST_LATENCY)
+
+
 def uneven_links(s: Scenario) -> None:
     """Posts cross on links of which some are slow. The last one has no successor to release it."""
     is_story = s.nodes()[0] in PHONES
-    slow_latency = SLOW_LATENCY if is_story else s.random.choice([SLOW_LATENCY, SLOWEST_LATENCY])
+    slow_latency = SLOW_LATENCY if is_story else s.random.choice([SLOW_LATENCY, FORTY_DAYS])
+    if len(s.nodes()) == 3 and s.draw(has_backlog=(True, False)):
+        _build_backlog(s)
     for sender, receiver in permutations(s.nodes(), 2):
         latency = s.random.choice([0.05, 0.1, slow_latency])
         s.cluster.link(sender, receiver, one_way=True, latency=latency)
@@ -318,7 +382,7 @@ def _find_different_orders(past: Past, step: Step) -> Violation | None:
     return None
 
 
-RELIABLE_GROUPS = _groups(PHONES, "Reliable")
+RELIABLE_GROUPS = _groups(PHONES, "Reliable", CROWD)
 RELIABLE_RUNS = 60
 ORDERED_GROUPS = _groups(PHONES[:4], "Ordered")
 ORDERED_RUNS = 24
