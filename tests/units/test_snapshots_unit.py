@@ -116,6 +116,44 @@ class Closing(Closing):
                 return
             previous = counts
 """
+LOOKS_AT_A_THOUSAND = """
+def in_flight(cut, transfers, model_answer=in_flight):
+    return model_answer(cut, transfers[-1000:])
+"""
+SKIPS_OLD_TRANSFERS = """
+def in_flight(cut, transfers, model_answer=in_flight):
+    return model_answer(cut, [t for t in transfers if t.sent > cut[t.sender] - 3600])
+"""
+CLOSES_AFTER_A_DAY = """
+class Closing(Closing):
+    async def wait_until_done(self):
+        await asyncio.wait([asyncio.create_task(super().wait_until_done())], timeout=86_400)
+"""
+ASKS_ONE_BY_ONE = """
+class Closing(Closing):
+    async def ask_all(self):
+        await self.sleep(0.2)
+        return [await self.call(branch, Ask(), timeout=None) for branch in BRANCHES]
+"""
+COMPARES_ONLY_THE_SENT = """
+class Closing(Closing):
+    async def wait_until_done(self):
+        previous = None
+        while True:
+            await self.sleep(0.5)
+            counts = await self.ask_all()
+            sent = sum(count.sent for count in counts)
+            if previous == sent == sum(count.received for count in counts):
+                return
+            previous = sent
+"""
+SUBTRACTS_THE_RECEIVED = """
+def in_flight(cut, transfers):
+    sent = [t for t in transfers if t.sent <= cut[t.sender]]
+    received = [t for t in transfers if t.received <= cut[t.receiver]]
+    if set(received) <= set(sent):
+        return sum(t.amount for t in sent) - sum(t.amount for t in received)
+"""
 
 
 @pytest.mark.usefixtures("slow")
@@ -127,6 +165,10 @@ class Closing(Closing):
         in_audit("closing time", STOPS_ASKING, "The auditor closes while"),
         ("closing time", THREE_BALANCED_ROUNDS, "The auditor closes while"),
         in_audit("closing time", ASKS_A_THOUSAND_TIMES, "The auditor closes while"),
+        in_audit("read a cut", LOOKS_AT_A_THOUSAND, "cross the cut forwards"),
+        in_audit("read a cut", SKIPS_OLD_TRANSFERS, "coins are in flight"),
+        in_audit("closing time", CLOSES_AFTER_A_DAY, "The auditor closes while"),
+        in_audit("closing time", COMPARES_ONLY_THE_SENT, "The auditor closes while"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )
@@ -139,6 +181,8 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     ("step", "code"),
     [
         ("closing time", FOUR_COUNTERS),
+        in_audit("closing time", ASKS_ONE_BY_ONE),
+        in_audit("read a cut", SUBTRACTS_THE_RECEIVED),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

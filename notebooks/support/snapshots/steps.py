@@ -28,10 +28,12 @@ from labkit.authoring import (
 
 BRANCHES = ("n1", "n2", "n3", "n4")
 CUTS = 400
-MAX_TRANSFERS = 15
+MAX_TRANSFERS = 15  # in all runs but the last few
+LONG_RUNS = (150,) * 10 + (3000,) * 5  # their numbers of transfers, which defeat a limit
 EVENINGS = range(1, 61)
 LONG_HOLD = 60.0  # seconds: it outlasts an auditor who gives up
 MANY_ROUNDS = 1100  # It also outlasts one who gives up after a thousand rounds.
+YEAR = 365 * 86_400.0  # seconds
 ASK_LATENCY = 0.005  # seconds, on the evenings on which the counts mislead
 LONGEST_STALL = 0.15  # seconds for which one question of a round is then held back
 CLOSING_DEADLINE = 3.0  # seconds after the last cheque within which the auditor must have closed
@@ -57,13 +59,15 @@ def _cases(rng: random.Random) -> Iterator[Case]:
     yield DIAGRAM_CUT, [TRANSFER_A]
     yield DIAGRAM_CUT, [TRANSFER_B]
     yield DIAGRAM_CUT, []
-    for number in range(3, CUTS):
+    for number in range(3, CUTS - len(LONG_RUNS)):
         yield _random_case(rng, transfer_count=max(1, round(MAX_TRANSFERS * (number / CUTS) ** 2)))
+    for transfer_count in LONG_RUNS:
+        yield _random_case(rng, transfer_count)
 
 
 def _random_case(rng: random.Random, transfer_count: int) -> Case:
     """Events are at odd ticks and cuts at even ones, so no event lies on a cut."""
-    ticks_per_second = rng.choice([100, 100, 1, 10_000])
+    ticks_per_second = rng.choice([100, 100, 1, 10_000, 2**-20])
     branches = [f"n{number}" for number in range(1, rng.choice([3, 5, 5, 13]))]
     cut = {branch: rng.randrange(0, 20, 2) / ticks_per_second for branch in branches}
     # Otherwise almost every long run would have several transfers that cross the cut backwards.
@@ -120,8 +124,10 @@ def check_in_flight(find: Callable[[str], Any], rng: random.Random) -> str:
             case = (
                 f"Of {len(transfers)} transfers, "
                 f"{len(forward_amounts)} cross the cut forwards, and "
-                f"{len(backward_amounts)} backwards: `in_flight({cut}, {transfers})`"
+                f"{len(backward_amounts)} backwards"
             )
+            if len(transfers) <= MAX_TRANSFERS:
+                case += f": `in_flight({cut}, {transfers})`"
         truth = "The cut is inconsistent" if backward_amounts else f"{expected} coins are in flight"
         raise AssertionError(f"{case}. {truth}, but your function returns {actual!r}.")
     return (
@@ -151,12 +157,40 @@ def _balance_next_round(s: Scenario) -> None:
         s.deliver(ask)
 
 
+def _wait_for_round(s: Scenario) -> bool:
+    """Run until the auditor begins another round, and return whether she does."""
+    next_round = s.sends("Ask", where=lambda ask: ask.receiver == BRANCHES[0])
+    return bool(s.wait_until(next_round, CLOSING_DEADLINE, may_time_out="she may have closed"))
+
+
+def _deliver_last_steps(s: Scenario) -> None:
+    """Deliver the cheques that produce no others."""
+    for cheque in s.in_flight("Cheque", lambda cheque: cheque["steps"] == 0):
+        s.deliver(cheque)
+
+
+def _move_cheque_during_round(s: Scenario) -> None:
+    """After a quiet round, let a held cheque arrive just after its receiver has replied.
+
+    If it produces a last step, that is counted as received, and the totals become equal. The total
+    sent is the same as in the round before, and so are the counts of three branches.
+    """
+    _deliver_last_steps(s)
+    _wait_for_round(s)
+    _wait_for_round(s)
+    for cheque in s.in_flight("Cheque"):
+        for ask in s.in_flight("Ask"):
+            if ask.receiver == cheque.receiver:
+                s.deliver(ask)
+        s.deliver(cheque)
+    _deliver_last_steps(s)
+
+
 def _outlast_the_auditor(s: Scenario) -> None:
     """Wait for the long hold, and until the auditor has asked many times."""
     end = s.now + LONG_HOLD
     for _ in range(MANY_ROUNDS):
-        next_round = s.sends("Ask", where=lambda ask: ask.receiver == BRANCHES[0])
-        if not s.wait_until(next_round, CLOSING_DEADLINE, may_time_out="she may have closed"):
+        if not _wait_for_round(s):
             break
     s.wait(max(0.0, end - s.now))
 
@@ -164,7 +198,7 @@ def _outlast_the_auditor(s: Scenario) -> None:
 def evening(s: Scenario) -> None:
     """The auditor's messages are slower than the cheques.
 
-    On some evenings the cheques are held up for a while, and on the last one for very long. On
+    On some evenings the cheques are held up, on the last one for over a thousand rounds. On
     others, the delays make round after round look balanced.
     """
     cluster = s.cluster
@@ -182,7 +216,12 @@ def evening(s: Scenario) -> None:
         if s.draw(is_long=(True,) + (False,) * (len(EVENINGS) - 1)):
             _outlast_the_auditor(s)
         else:
-            s.wait(s.draw(hold=(CLOSING_DEADLINE + 1.0, 0.5)))
+            _move_cheque_during_round(s)
+            if s.in_flight("Cheque"):  # Otherwise her three seconds have begun.
+                cluster.pause("auditor")  # This outlasts any deadline, at no cost.
+                s.wait(YEAR)
+                cluster.resume("auditor")
+            s.wait(s.draw(hold=(CLOSING_DEADLINE, 0.3)))
         cluster.link(clog=False)
     cluster.run(2.0 + CLOSING_DEADLINE)
 
