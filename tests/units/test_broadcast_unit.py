@@ -168,6 +168,12 @@ class Reliable(Reliable):
         for peer in self.peers[:4]:
             self.send(peer, post)
 """
+SKIPS_AN_EMPTY_POST = """
+class Reliable(Reliable):
+    def handle(self, post):
+        if post.text:
+            super().handle(post)
+"""
 RELAYS_TO_THE_REST = """
 class Reliable(Reliable):
     def broadcast(self, post):
@@ -266,6 +272,7 @@ def confuse(chat):
     ("step", "code", "expected"),
     [
         in_audit("leave nobody out", TELLS_FOUR_PEERS, "never shows"),
+        in_audit("leave nobody out", SKIPS_AN_EMPTY_POST, "never shows “”"),
         in_audit(
             "leave nobody out",
             RELAY.format(**RIGHT_RELAY | {"name": "(post.origin, post.number % 10)"}),

@@ -234,6 +234,9 @@ def quotes_the_fields(facts, step, text):
 
 @claim("value", rf"sets `([a-z]\w*)((?:\[(?:{LITERAL})\])*)` to ({LITERAL})(?:$|, and)")
 def sets_that_value(facts, step, attribute, keys, literal):
+    is_interrupted = any(later.interrupts == step.number for later in facts.steps.values())
+    if is_interrupted and attribute != "disk":
+        return True  # The trace lacks what a step changed before a crash interrupted it.
     value = facts.attributes_after(step.number)
     if attribute == "disk":
         writes = facts.of(step.number, "disk")
