@@ -3,6 +3,7 @@
 import pytest
 
 from labkit import Cluster
+from tests.harness.audit import in_audit
 from tests.harness.plays import NEXT, play, presses
 from tests.harness.units import judge, passes, rejection, rematch, solved
 
@@ -98,24 +99,32 @@ def next_request(waiting, now):
 
 
 PAUSE = "def pause(retry, random): return {}"
+FULL_JITTER = "random.uniform(0, min(10, 0.5 * 2**retry))"
 SHED = """
 def next_request(waiting, now):
     waiting[:] = [request for request in waiting if now + {work} <= request.deadline]
     return waiting.pop({index}) if waiting else None
 """
-KEEPS_FIVE_REQUESTS = """
+KEEPS_THE_NEWEST = """
 def next_request(waiting, now):
-    del waiting[:-5]
+    del waiting[:-{}]
     return waiting.pop(0)
 """
 LUCKY_ANSWERS = [
     ("jitter", PAUSE.format("random.uniform(0, 0.5 if retry < 8 else retry - 4)"), "outage of"),
     ("jitter", PAUSE.format("random.uniform(0, 0.4) + (60 if retry == 15 else 0)"), "outage of"),
     ("shed load", SHED.format(work=0.1, index=0), "Another server needs"),
-    ("shed load", KEEPS_FIVE_REQUESTS, "wait for 0.5 s"),
+    ("shed load", KEEPS_THE_NEWEST.format(5), "wait for 0.3 s"),
+    in_audit("shed load", KEEPS_THE_NEWEST.format(3), "wait for 0.3 s"),
+    in_audit("shed load", SHED.format(work="min(1, request.work)", index=0), "Another server"),
+    in_audit("jitter", PAUSE.format("random.uniform(0, 1 + 2 * retry.bit_length())"), "too late"),
+    in_audit("jitter", PAUSE.format("random.uniform(0, min(20.1, 2**retry / 2))"), "too late"),
+    in_audit("jitter", PAUSE.format(f"60 if retry == 100 else {FULL_JITTER}"), "pause(100, "),
+    in_audit("jitter", PAUSE.format(f"60 if retry > 400 else {FULL_JITTER}"), "pause(500, "),
 ]
 OTHER_STYLES = [
     ("jitter", PAUSE.format("random.uniform(0, min(19, 0.3 * 2**retry))")),
+    in_audit("jitter", PAUSE.format("random.uniform(0, min(10, 0.3 * 3**retry))")),
     ("shed load", SHED.format(work="request.work", index=-1)),
     ("shed load", SHED.format(work="2 * request.work", index=0)),
 ]
@@ -143,4 +152,4 @@ def pause(retry, random):
 @pytest.mark.usefixtures("slow")
 def test_pauses_that_grow_slowly_need_a_limit_too():
     verdict = rejection("retry-storms", "jitter", GROWS_SLOWLY)
-    assert "very long outage" in verdict
+    assert "connects too late" in verdict

@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable
+from contextlib import suppress
 from heapq import heappop, heappush
 from random import Random
 from statistics import median
@@ -30,7 +31,9 @@ ACCEPTED_PER_SLOT = 10
 LONG_OUTAGE = 60.0  # seconds
 OTHER_OUTAGES = ((1, 15), (15, 35), (35, 55), (65, 120), (200, 300))  # bounds, in seconds
 MAX_RETRIES = 200  # after these, the simulation gives up
-LATE_RETRY = 300  # stands for an outage that is too long to simulate
+# These retries stand for outages that are too long to simulate.
+LATE_RETRIES = (*range(300), 500, 1000, 10_000)
+PAUSES_PER_RETRY = 20
 
 # The targets that the task on jitter sets.
 TARGET_AFTER_RESTART = 4.0  # seconds until every phone is connected
@@ -110,11 +113,7 @@ def check_jitter(find: Callable[[str], Any], rng: Random) -> str:
     )
     for bounds in OTHER_OUTAGES:
         _check_outage(pause, rng.randint(*bounds), rng.getrandbits(32))
-    longest_pause = max(pause(LATE_RETRY, rng) for _ in range(PHONES))
-    assert longest_pause <= TARGET_AFTER_OUTAGE, (
-        f"pause({LATE_RETRY}, random) returned {longest_pause:.1f}. If a very long outage ends as "
-        "that pause begins, the phone connects too late. How long can a pause get?"
-    )
+    _check_longest_pauses(pause, rng)
     return (
         f"After a restart, all phones typically connect within {after_restart:.1f} s. In the long "
         f"outage, each makes about {attempts:.0f} attempts, and all are back {after_outage:.0f} s "
@@ -134,6 +133,17 @@ def _check_outage(pause: Callable[[int, Random], float], outage: float, seed: in
     )
 
 
+def _check_longest_pauses(pause: Callable[[int, Random], float], rng: Random) -> None:
+    # A doubling bound is the right idea, even if Python cannot double a float a thousand times.
+    with suppress(OverflowError, RecursionError):
+        for retry in LATE_RETRIES:
+            longest_pause = max(pause(retry, rng) for _ in range(PAUSES_PER_RETRY))
+            assert longest_pause <= TARGET_AFTER_OUTAGE, (
+                f"pause({retry}, random) returned {longest_pause:g}. If an outage ends just as "
+                "that pause begins, the phone connects too late. How long can a pause get?"
+            )
+
+
 class Request(NamedTuple):
     """A request in the server's queue."""
 
@@ -150,8 +160,8 @@ class Service(NamedTuple):
 
 
 TICKETS = Service(work=0.1, timeout=1.0)
-# Its clients do not wait for five others, so the unit's bounded queue does not suit it.
-HURRIED = Service(work=0.1, timeout=0.5)
+# Its clients wait for only two others, so a bound on the queue that suits the tickets is too large.
+HURRIED = Service(work=0.1, timeout=0.3)
 
 
 def serve(
@@ -247,13 +257,13 @@ def check_shedding(find: Callable[[str], Any], rng: Random) -> str:
     share = _check_normal_day(next_request, TICKETS, rng)
     goodput = _check_overload(next_request, TICKETS, 2.0, rng)
     _check_recovery(next_request)
-    for milliseconds in (rng.randint(2, 4), rng.randint(400, 900)):
+    for milliseconds in (rng.randint(2, 4), rng.randint(3000, 9000)):
         work = milliseconds / 1000
         service = Service(work=work, timeout=work * rng.randint(12, 20), variation=0.5)
         _check_normal_day(next_request, service, rng)
         _check_overload(next_request, service, rng.uniform(1.5, 4.0), rng)
-    # On a normal day, good answers are so near the target there that chance would decide.
-    _check_overload(next_request, HURRIED, 1.5, rng)
+    # With so short a timeout, good answers can miss the target for a normal day.
+    _check_overload(next_request, HURRIED, 2.0, rng)
     return (
         f"At twice the server's capacity, the goodput is {goodput:.1f} requests a second. At 60% "
         f"load, {share:.0%} of the requests are served in time, and the service recovers from each "
