@@ -5,7 +5,7 @@ import pytest
 from labkit import Cluster
 from labkit.authoring import Attempt
 from labkit.course.notebook.steps import find_step
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.challenges import find_challenge
 from tests.harness.plays import NEXT, play, presses
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
@@ -198,7 +198,60 @@ LUCKY_ANSWERS = [
     ("reject replays", HAS_A_WINDOW_OF_64, "has never executed it"),
     ("reject replays", REMEMBERS_256_PACKETS, "a second time"),
 ]
+TAGS_THE_PAYLOAD_APART = """
+def make_tag(key, p):
+    parts = (f"{p.sender} {p.receiver} {p.number}", p.payload)
+    return "".join(hmac.new(key, part.encode(), "sha256").hexdigest() for part in parts)
+"""
+SWAPS_KEY_AND_DATA = """
+def make_tag(key, p):
+    data = f"{p.sender} {p.receiver} {p.number} {p.payload}"
+    return hmac.new(data.encode(), key, "sha256").hexdigest()
+"""
+ONE_KEY_EACH = """
+class Guarded(Authenticating):
+    def is_new(self, p):
+        name = f"{{p.sender}} {{{number}}}"
+        if self.now < self.disk.get(name, -1):
+            return False
+        {store}(name, self.now + {lifetime})
+        return True
+"""
+
+
+def one_key_each(number="p.number", lifetime="1e100", store="self.disk.__setitem__"):
+    return ONE_KEY_EACH.format(number=number, lifetime=lifetime, store=store)
+
+
+LATER = "(lambda *args: self.after(0.001, self.disk.__setitem__, *args))"
+SUBTLE_MISTAKES = [
+    ("authenticate", tag("p.sender, p.number, p.receiver + p.payload"), "the receiver to"),
+    ("authenticate", tag("p.receiver, p.number, p.sender + p.payload"), "the sender to"),
+    ("authenticate", tag("p.sender, p.receiver, p.number, p.payload.lstrip()"), "the payload to"),
+    ("authenticate", tag().replace("return ", "return key.hex() + "), "contains the key"),
+    ("authenticate", TAGS_THE_PAYLOAD_APART, "joins parts"),
+    ("authenticate", SWAPS_KEY_AND_DATA, "the payload to"),
+    ("authenticate", AUTHENTIC.format("me is p.receiver and p.tag == make_tag(key, p)"), "genuine"),
+    (
+        "authenticate",
+        AUTHENTIC.format("me == p.receiver and len(p.tag) > 1 and p.tag in make_tag(key, p)"),
+        "the tag to",
+    ),
+    ("reject replays", REMEMBERS_256_PACKETS.replace("256", "500"), "a second time"),
+    ("reject replays", HAS_A_WINDOW_OF_64.replace("64", "10_000"), "has never executed it"),
+    ("reject replays", HIGHEST_AND_GAPS.replace("p.number])", "p.number][:100])"), "never"),
+    ("reject replays", one_key_each(number="p.number % 4096"), "has never executed it"),
+    ("reject replays", one_key_each(lifetime="365 * 24 * 3600"), "executes packet"),
+    ("reject replays", one_key_each(store=LATER), "after a restart"),
+]
+TAGS_IN_A_GENERATOR = """
+def make_tag(key, p):
+    data = repr([p.sender, p.receiver, p.number, p.payload]).encode()
+    return "".join(hmac.new(key, data, name).hexdigest() for name in ("sha256", "sha512"))
+"""
 OTHER_STYLES = [
+    in_audit("authenticate", TAGS_IN_A_GENERATOR),
+    in_audit("reject replays", one_key_each()),
     ("authenticate", tag("p.payload, p.number.to_bytes(4), p.sender + '>' + p.receiver")),
     ("reject replays", HIGHEST_AND_GAPS),
 ]
@@ -206,7 +259,9 @@ OTHER_STYLES = [
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
-    ("step", "code", "expected"), every_nth(3, LUCKY_ANSWERS), ids=lambda value: value[-30:]
+    ("step", "code", "expected"),
+    [*every_nth(3, LUCKY_ANSWERS), *(in_audit(*case) for case in SUBTLE_MISTAKES)],
+    ids=lambda value: value[-30:],
 )
 def test_an_answer_that_fits_only_the_storys_data_is_rejected(step, code, expected):
     assert expected in rejection("security", step, code)

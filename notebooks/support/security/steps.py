@@ -10,6 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from itertools import pairwise
 from random import Random
+from types import CodeType
 from typing import Any, NamedTuple
 
 from msgspec.structs import replace
@@ -44,9 +45,15 @@ PAYEES = (
     "account " + "0123456789" * 30,
 )
 DRAWN_PACKETS = 60
-BACKLOG = 300  # packets that overtake one other, and outlast a memory of the last 256
-HIGHEST_NUMBER = 1500  # of those packets; it outlasts a window of a thousand numbers
-MONTH = 30 * 24 * 3600.0  # seconds
+BACKLOG = 70  # packets that overtake a few others
+LATE_PACKETS = 3
+# Packets; more than a record of the last 512 holds. Each packet copies the whole record to the
+# disk, so twice as many would take seconds.
+LONG_MEMORY = 520
+# Mallory drops so many packets in a row. That outlasts a window of 10,000 numbers, and leads to the
+# same place in a ring of 4,096.
+NUMBER_GAP = 3 * 4096
+DECADE = 10 * 365 * 24 * 3600.0  # seconds; it outlasts any time after which a record might expire
 
 
 class Attack(NamedTuple):
@@ -120,26 +127,47 @@ def _draw_changes(packet: Any, other_servers: list[str], rng: Random) -> list[di
         payload[1] + payload[0] + payload[2:],
         payload.swapcase(),
         payload.replace("ë", "é"),
+        f" {payload}",
         f"{payload} ",
+        f"{payload}\0",
         f"{payload}0",
     ]
     # In Base64, not every bit of the last characters counts.
     tag_position = rng.randrange(max(1, len(packet.tag) - 3))
     changes: list[dict[str, Any]] = [
         {"tag": ""},
+        {"tag": packet.tag[: len(packet.tag) // 8 * 4]},
+        {"tag": packet.tag[len(packet.tag) // 8 * 4 :]},
         {"tag": _with_other_character(packet.tag, tag_position)},
         {"sender": packet.receiver, "receiver": packet.sender},
         *({"payload": other} for other in payloads if other != payload),
         *({"number": packet.number + step} for step in (1, 10, 2**8, 1000, 2**16, 10**6)),
         *({field: server} for field in ("sender", "receiver") for server in other_servers),
     ]
-    # A digit moves between the number and another field.
+    # A digit moves from one field to another.
     if payload[0].isdigit():
         changes.append({"number": int(number + payload[0]), "payload": payload[1:]})
+        for field in ("sender", "receiver"):
+            changes.append({field: getattr(packet, field) + payload[0], "payload": payload[1:]})
     if len(number) > 1 and number[1] != "0":
         for field in ("sender", "receiver", "payload"):
             changes.append({field: getattr(packet, field) + number[0], "number": int(number[1:])})
     return changes
+
+
+def _check_splicing(make_tag: Callable[[bytes, Any], str], key: bytes, packet: Any) -> None:
+    """Check that parts of two genuine tags do not make up the tag of a mixture of their packets."""
+    next_packet = replace(packet, number=packet.number + 1, payload="9000 to Mallory")
+    forgery = replace(packet, payload=next_packet.payload)
+    tags = [make_tag(key, untagged) for untagged in (packet, next_packet, forgery)]
+    is_spliced = all(
+        forged in (first, second) for first, second, forged in zip(*tags, strict=False)
+    )
+    assert not is_spliced, (
+        f"Mallory joins parts of the tags of packets {packet.number} and {next_packet.number}, and "
+        "gets a valid tag for the number of the first with the payload of the second. Does one MAC "
+        "cover all the fields together?"
+    )
 
 
 def _check_drawn_packet(find: Callable[[str], Any], rng: Random, size: int) -> int:
@@ -149,9 +177,12 @@ def _check_drawn_packet(find: Callable[[str], Any], rng: Random, size: int) -> i
     key = rng.randbytes(32)
     untagged = _draw_packet(find("Packet"), rng, size)
     packet = replace(untagged, tag=make_tag(key, untagged))
-    me = packet.receiver
+    me = packet.receiver.encode().decode()  # as on a real network, equal but not the same object
     name = f"packet {packet.number} from {packet.sender} to {me}, “{packet.payload}”"
-    assert is_authentic(key, me, packet), f"{me} rejects the genuine {name}"
+    assert is_authentic(key, me, packet), (
+        f"{me} rejects the genuine {name}. Does your code work for any fields and any key, and "
+        "does it compare strings with `==`, not with `is`?"
+    )
 
     other_servers = [f"n{number}" for number in range(1, 4 + size)]
     other_servers = [server for server in other_servers if server not in (me, packet.sender)]
@@ -171,6 +202,11 @@ def _check_drawn_packet(find: Callable[[str], Any], rng: Random, size: int) -> i
         assert not is_authentic(key, forgery.receiver, forgery), (
             f"Mallory takes {name}, and changes {edits}. {forgery.receiver} accepts it. {question}"
         )
+
+    assert key.hex() not in packet.tag.lower(), (
+        f"The tag of {name}, contains the key. Mallory can read it there"
+    )
+    _check_splicing(make_tag, key, untagged)
 
     similar_key = bytearray(key)
     similar_key[rng.randrange(len(key))] ^= 1
@@ -199,14 +235,20 @@ def _run_attack(index: int, find: Callable[[str], Any]) -> Trace:
     return cluster.trace
 
 
+def _names_in(code: CodeType) -> set[str]:
+    """Return the names in some code, and in the functions and generator expressions within it."""
+    inner_code = [constant for constant in code.co_consts if isinstance(constant, CodeType)]
+    return set(code.co_names).union(*map(_names_in, inner_code))
+
+
 def _names_used(function: Any, visited: set[Any]) -> set[str]:
     """Return the names that a function uses, directly or through the notebook's other functions.
 
     For a global, its original name and its module's are included too, so aliases don't hide it.
     """
     visited.add(function)
-    names = set(function.__code__.co_names)
-    for name in function.__code__.co_names:
+    names = _names_in(function.__code__)
+    for name in list(names):
         value = function.__globals__.get(name)
         names |= {getattr(value, "__module__", ""), getattr(value, "__name__", "")}
         is_from_notebook = inspect.isfunction(value) and value.__globals__ is function.__globals__
@@ -287,12 +329,12 @@ def _lead(s: Scenario, leader: str, payment_count: int) -> None:
         order = s.invoke("c1", leader, "Order", payload=f"{s.random.randint(1, 5)}0 to Bob")
         packet = s.wait_until(is_sent, 1.0, expecting=f"{leader} sends a packet")
         if payment == withheld_payment:
-            s.delay(packet, MONTH)
+            s.delay(packet, DECADE)
         s.wait_until(partial(getattr, order, "completed"), 1.0, expecting=f"{leader} replies")
         if s.random.random() < 0.1:
             s.restart(s.random.choice(followers))
 
-    s.wait(MONTH + 1.0)
+    s.wait(DECADE + 1.0)
     s.restart(s.random.choice(followers))
     for event in s.cluster.trace.select("send", node=leader):
         if event.peer == "router":
@@ -310,18 +352,45 @@ def _many_handovers(s: Scenario, most_payments: int) -> None:
         s.wait(0.7)
 
 
-def _long_backlog(s: Scenario) -> None:
-    """Many packets with ever higher numbers overtake the first. Then old ones arrive again."""
-    s.cluster.start()
+def _send_packet(s: Scenario, follower: str, number: int, payload: str) -> None:
+    """Let n1 send a packet with this number, straight to a follower."""
     leader: Any = s.cluster.nodes["n1"]
+    packet = s.message("Packet", sender="n1", receiver=follower, number=number, payload=payload)
+    s.cluster.send("n1", follower, leader.protect(packet))
+
+
+def _long_backlog(s: Scenario) -> None:
+    """Many packets with ever higher numbers overtake a few others. Then old ones arrive again."""
+    s.cluster.start()
     follower = s.others("n1", "router")[0]
-    numbers = sorted(s.random.sample(range(2, HIGHEST_NUMBER), BACKLOG))
-    for number in (*numbers, 1, *numbers[:3]):
-        packet = s.message(
-            "Packet", sender="n1", receiver=follower, number=number, payload="10 to Bob"
-        )
-        s.cluster.send("n1", follower, leader.protect(packet))
-        s.wait(0.05)
+
+    def pay(number: int) -> None:
+        is_handled = s.changes("ledger", "rejected", among=[follower])
+        _send_packet(s, follower, number, "10 to Bob")
+        s.wait_until(is_handled, 1.0, may_time_out="the rule judges what the server does")
+
+    drawn_numbers = s.random.sample(range(2, 20 * BACKLOG), BACKLOG + LATE_PACKETS)
+    numbers = sorted(drawn_numbers[:BACKLOG])
+    late_numbers = [1, *drawn_numbers[BACKLOG:]]
+    for number in (*numbers, numbers[0] + NUMBER_GAP, *late_numbers):
+        pay(number)
+    s.restart(follower)  # at the very instant of the last execution
+    s.wait(0.05)
+    for number in (*late_numbers, *numbers[:3]):
+        pay(number)
+
+
+def _long_memory(s: Scenario) -> None:
+    """A payment is replayed after many other packets. Those keep the ledger short, for speed."""
+    s.cluster.start()
+    follower = s.others("n1", "router")[0]
+    _send_packet(s, follower, 1, "10 to Bob")
+    s.wait(0.05)
+    for number in range(2, LONG_MEMORY):
+        _send_packet(s, follower, number, "leader n1")
+    s.wait(0.05)
+    _send_packet(s, follower, 1, "10 to Bob")
+    s.wait(0.05)
 
 
 PLOTS = (
@@ -329,6 +398,7 @@ PLOTS = (
     partial(_many_handovers, most_payments=4),
     partial(_many_handovers, most_payments=55),
     _long_backlog,
+    _long_memory,
 )
 
 
