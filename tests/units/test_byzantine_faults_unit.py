@@ -5,7 +5,7 @@ import pytest
 from labkit import Cluster, Message, Node, on
 from labkit.catalog import import_file
 from labkit.protocols.tendermint import Precommit, Prevote, Proposal, Start
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import play, presses
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
@@ -156,12 +156,43 @@ LUCKY_ANSWERS = [
         "returns None",
     ),
 ]
-OTHER_STYLES = [("check the signature", consider())]
+NOTES_A_SIGNATURE_BEFORE_VERIFYING = """
+class SignedLieutenant(SignedLieutenant):
+    signatures = ()
+
+    def consider(self, msg):
+        if msg.signature not in self.signatures:
+            self.signatures += (msg.signature,)
+            super().consider(msg)
+"""
+SUBTLE_MISTAKES = [
+    ("check the signature", NOTES_A_SIGNATURE_BEFORE_VERIFYING, "from the other order"),
+    ("check the signature", consider("self.verify(msg) and len(self.orders) < 2"), "holds"),
+    ("check the signature", consider(is_forwarded="self.now < 0.045"), "holds []"),
+    (
+        "check the signature",
+        consider("self.verify(msg) and msg.value not in str(self.orders)"),
+        "attack at dawn",
+    ),
+    (
+        "size a quorum",
+        "def quorum(n, f): return (n + f) // 2 + 1 if 3 * f < n < 8 * f + 21 else None",
+        "returns None",
+    ),
+]
+OTHER_STYLES = [
+    ("check the signature", consider()),
+    in_audit(
+        "check the signature", consider("self.verify(msg) and msg.value in ('attack', 'retreat')")
+    ),
+]
 
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
-    ("step", "code", "expected"), every_nth(2, LUCKY_ANSWERS), ids=lambda value: value[-30:]
+    ("step", "code", "expected"),
+    [*every_nth(2, LUCKY_ANSWERS), *(in_audit(*case) for case in SUBTLE_MISTAKES)],
+    ids=lambda value: value[-30:],
 )
 def test_an_answer_that_fits_only_the_storys_data_is_rejected(step, code, expected):
     assert expected in rejection("byzantine-faults", step, code)

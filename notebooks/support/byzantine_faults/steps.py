@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from itertools import product
+from operator import attrgetter
 from random import Random
 from typing import Any, NamedTuple
 
@@ -20,17 +21,22 @@ from .challenges import describe_tallies
 Find = Callable[[str], Any]
 LIEUTENANTS = ("ann", "bob")
 ORDERS = ("attack", "retreat")
-TIMINGS = 20  # in which the learner's traitor must win
+# A false general may sign anything. A lieutenant may keep these values, or ignore them.
+STRANGE_ORDERS = ("attack at dawn", "wait")
+LATENCIES = (0.005, 0.025)  # the bounds, in seconds
+TIMINGS = 50  # in which the learner's traitor must win
 # When a general's order is certainly in time, and when it is certainly too late to be considered.
-EARLY = (0.0, 0.02)
+EARLY = (0.0, 0.0245)
 LATE = (0.05, 0.09)
+# When a false lieutenant certainly has an order that the general sent at once, and can misuse it.
+INFORMED = (0.0255, 0.07)
 DRAWN_SIEGES = 150
 DRAWN_CLUSTERS = 100
 
 
-def siege(nodes: dict[str, type[Node]], seed: int) -> Cluster:
+def siege(nodes: dict[str, type[Node]], seed: int, latency: Any = LATENCIES) -> Cluster:
     """Run a siege with these nodes, until just after the lieutenants' deadline."""
-    cluster = Cluster(nodes=nodes, seed=seed)
+    cluster = Cluster(nodes=nodes, seed=seed, latency=latency)
     cluster.limit(steps=2_000, seconds=0.5, still=500)
     cluster.advance(0.101)
     for event in cluster.trace.select("error"):
@@ -178,28 +184,35 @@ def _check_orders(
     nodes: dict[str, type[Node]], traitor: str, moves: list[Move], expected: set[str], rng: Random
 ) -> None:
     """Run a siege, and check that each loyal lieutenant holds exactly the expected values."""
-    cluster = siege(nodes, rng.getrandbits(32))
+    # Random latencies reorder the messages, and the longest leave the least time to pass one on.
+    cluster = siege(nodes, rng.getrandbits(32), rng.choice([LATENCIES, LATENCIES, LATENCIES[1]]))
+    acceptable_lists = (sorted(expected), sorted(expected.intersection(ORDERS)))
     orders = ", and then ".join(
         f"{move.receiver.title()} “{move.value}” at {1000 * move.time:.0f} ms, "
         f"{SIGNATURES[move.signature]}"
-        for move in sorted(moves)
+        for move in sorted(moves, key=attrgetter("time"))
     )
     for id in LIEUTENANTS:
         if id != traitor:
             lieutenant: Any = cluster.nodes[id]
-            assert sorted(lieutenant.orders) == sorted(expected), (
+            assert sorted(lieutenant.orders) in acceptable_lists, (
                 f"The traitor is {'the general' if traitor == 'general' else traitor.title()}, who "
                 f"sends {orders}. At the deadline, {id.title()} holds {lieutenant.orders}, but "
                 f"the values that the general has signed and sent in time are {sorted(expected)}"
             )
 
 
+def _draw_time(bounds: tuple[float, float], rng: Random) -> float:
+    """Return a time within the bounds. Mistakes show most often at the bounds themselves."""
+    return rng.choice([*bounds, rng.uniform(*bounds)])
+
+
 def _check_false_general(find: Find, rng: Random, move_count: int) -> None:
     moves = [
         Move(
-            time=rng.uniform(*rng.choice([EARLY, EARLY, EARLY, LATE])),
+            time=_draw_time(rng.choice([EARLY, EARLY, EARLY, LATE]), rng),
             receiver=rng.choice(LIEUTENANTS),
-            value=rng.choice(ORDERS),
+            value=rng.choice(2 * ORDERS + STRANGE_ORDERS),
             signature=rng.choice(["own", "own", "own", "none"]),
         )
         for _ in range(move_count)
@@ -216,12 +229,15 @@ def _check_false_lieutenant(find: Find, rng: Random, move_count: int) -> None:
     order, other_order = rng.sample(ORDERS, 2)
     moves = []
     for signature in rng.choices(list(SIGNATURES), k=move_count):
-        if signature == "reused":  # by then, the general's order has arrived
-            moves.append(Move(rng.uniform(0.05, 0.07), victim, other_order, signature))
+        if signature == "reused":
+            moves.append(Move(_draw_time(INFORMED, rng), victim, other_order, signature))
         else:
             time = rng.choice([0.0, rng.uniform(0.0, 0.07)])
             moves.append(Move(time, victim, rng.choice(ORDERS), signature))
-    loyal_moves = [Move(rng.uniform(*EARLY), id, order, "own") for id in LIEUTENANTS]
+    loyal_moves = [
+        Move(0.0, traitor, order, "own"),
+        Move(_draw_time(EARLY, rng), victim, order, "own"),
+    ]
     nodes = {
         "general": _make_player(find("SignedOrder"), loyal_moves),
         victim: find("SignedLieutenant"),
@@ -246,9 +262,9 @@ def check_signatures(find: Find, rng: Random) -> str:
 def _clusters(rng: Random) -> list[tuple[int, int]]:
     """Return pairs of n and f: the familiar ones, all small ones, and then larger ones."""
     familiar = [(n, f) for f, n in product((1, 2), (4, 7, 3, 5, 6))]
-    small = [(n, f) for n in range(1, 21) for f in range(n)]
-    large = []
-    for _ in range(DRAWN_CLUSTERS):
+    small = [(n, f) for n in range(1, 21) for f in range(n + 1)]
+    large = [(rng.randint(21, 2500), f) for f in range(7)]
+    while len(large) < DRAWN_CLUSTERS:
         f = rng.randint(7, 400)
         # Most are near the fewest nodes that tolerate f traitors.
         large.append((3 * f + rng.choice([0, 1, 2, rng.randint(-f, 3 * f)]), f))
