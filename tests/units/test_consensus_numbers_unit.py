@@ -3,6 +3,7 @@
 import pytest
 
 from labkit.shared_memory import FetchAndAdd, Process, play
+from tests.harness.audit import in_audit
 from tests.harness.plays import play as play_challenge
 from tests.harness.plays import presses
 from tests.harness.units import rejection, rematch, violations
@@ -82,7 +83,16 @@ class Log(Slots):
             log.append(await self.agree(len(log), train))
         return log
 """
+DECIDES_ALONE = """
+class Adding(Adding):
+    {}
+
+    async def propose(self, value):
+        return value
+"""
 LUCKY_ANSWERS = [
+    in_audit("who was first", DECIDES_ALONE.format("inputs = (0,)"), "leave `inputs`"),
+    in_audit("who was first", DECIDES_ALONE.format("properties = ()"), "The processes disagree"),
     ("a log without locks", APPEND.format("log[-1][0] == train[0]"), "does not end with"),
     ("a log without locks", APPEND.format("train in ' '.join(log)"), "does not end with"),
     ("a log without locks", LOOKS_AT_THE_END_OF_A_TEXT, "does not end with"),

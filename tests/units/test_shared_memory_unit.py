@@ -4,8 +4,9 @@ import pytest
 
 from labkit.shared_memory import CRITICAL, Array, Lock, Process, Register, search
 from labkit.shared_memory import play as play_schedule
+from tests.harness.audit import in_audit
 from tests.harness.plays import play, presses
-from tests.harness.units import judge, rematch, violations
+from tests.harness.units import judge, rejection, rematch, violations
 from notebooks.support.shared_memory import diagrams
 
 
@@ -131,3 +132,34 @@ class Yielding(Polite):
         raise ValueError
 """
     assert "p0 raised ValueError" in rematch("shared-memory", "after you", code).reason
+
+
+SPINS_ON_A_FLAG = """
+class Yielding(Polite):
+    flag = Array(TestAndSet())
+
+    async def acquire(self):
+        while await self.flag[0].test_and_set():
+            pass
+
+    async def release(self):
+        await self.flag[0].reset()
+"""
+KEEPS_P1_AWAY = """
+class Yielding(Polite):
+    async def run(self):
+        if self.me == 0:
+            await super().run()
+"""
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(
+    ("code", "expected"),
+    [
+        in_audit(SPINS_ON_A_FLAG, "must be a `Register`", id="stronger flags"),
+        in_audit(KEEPS_P1_AWAY, "keeps the given `run`", id="another run"),
+    ],
+)
+def test_a_lock_that_changes_the_task_is_rejected(code, expected):
+    assert expected in rejection("shared-memory", "after you", code)

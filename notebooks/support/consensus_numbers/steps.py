@@ -14,7 +14,15 @@ from typing import Any
 
 from labkit import LabkitError
 from labkit.authoring import Repair, Seeded, StepCheck
-from labkit.shared_memory import WAIT_FREEDOM, FetchAndAdd, SearchResult, always, play, search
+from labkit.shared_memory import (
+    WAIT_FREEDOM,
+    Consensus,
+    FetchAndAdd,
+    SearchResult,
+    always,
+    play,
+    search,
+)
 
 from .challenges import describe_tracks
 
@@ -34,9 +42,9 @@ def _model_check(program: Any, n: int, **options: Any) -> SearchResult:
         raise AssertionError(str(error)) from None
     if result.counterexample is not None:
         run = result.counterexample.run
-        problem = result.counterexample.violation.message.replace(
-            "they disagree", "The processes disagree"
-        )
+        problem = result.counterexample.violation.message
+        if problem.startswith("they disagree"):
+            problem = problem.replace("they", "The processes", 1)
         if "decides True" in problem or "decides False" in problem:
             problem += ". Return the number 0 or 1, not a bool"
         details = ", ".join(f"p{me} proposes {value!r}" for me, value in enumerate(run.inputs))
@@ -53,7 +61,10 @@ def _model_check(program: Any, n: int, **options: Any) -> SearchResult:
 
 def check_consensus(find: Callable[[str], Any]) -> str:
     """Model-check wait-free consensus for two processes that share one counter."""
-    result = _model_check(find("Adding"), 2)
+    result = _model_check(find("Adding"), 2, properties=Consensus.properties)
+    assert set(find("Adding").inputs) >= set(Consensus.inputs), (
+        "Each process may propose 0 or 1, so leave `inputs` as it is."
+    )
     assert list(play(find("Adding"), 2, []).memory) == ["counter"], (
         "Use only `counter`, and no other shared object."
     )

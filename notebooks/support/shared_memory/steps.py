@@ -16,6 +16,8 @@ from labkit.shared_memory import (
     MUTUAL_EXCLUSION,
     NO_DEADLOCK,
     REMAINDER,
+    Lock,
+    Register,
     play,
     search,
 )
@@ -74,9 +76,14 @@ def _hint(counterexample: Counterexample) -> str:
 
 def check_lock(find: Callable[[str], Any]) -> str:
     """Model-check the learner's lock for mutual exclusion and deadlock freedom."""
+    lock = find("Yielding")
+    assert getattr(lock, "run", None) is Lock.run, (
+        "`Yielding` must be a lock that keeps the given `run`, which calls `acquire` and `release` "
+        "again and again."
+    )
     try:
         result = search(
-            find("Yielding"),
+            lock,
             2,
             rounds=None,
             properties=[MUTUAL_EXCLUSION, NO_DEADLOCK],
@@ -84,9 +91,12 @@ def check_lock(find: Callable[[str], Any]) -> str:
         )
     except LabkitError as error:
         raise AssertionError(str(error)) from None
-    objects = play(find("Yielding"), 2, []).memory
+    objects = play(lock, 2, []).memory
     assert list(objects) == ["flag[0]", "flag[1]"], (
         "Use only the two flags, and declare no other shared object."
+    )
+    assert isinstance(lock.flag.of, Register), (
+        "Each flag must be a `Register`, and no other kind of object."
     )
     if (counterexample := result.counterexample) is not None:
         violation = replace(counterexample.violation, hint=_hint(counterexample))
