@@ -103,6 +103,11 @@ def in_turn(inject: str, repair: str, seconds: float, ids: slice = slice(None)):
     return nemesis
 
 
+def crashes_n1_and_cuts_off_n2(cluster) -> None:
+    in_turn("crash", "restart", 1, slice(1))(cluster)
+    in_turn("partition", "heal", 0.05, slice(1, 2))(cluster)
+
+
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("check", "answer", "said"),
@@ -124,8 +129,9 @@ def in_turn(inject: str, repair: str, seconds: float, ids: slice = slice(None)):
         (
             steps.exposes_stale_reads,
             in_turn("partition", "heal", 2, slice(1)),
-            "first leader was n3, no read was stale. Does one of your partitions cut n3 off",
+            "first leader was n2, no read was stale. No other server was elected",
         ),
+        (steps.exposes_stale_reads, crashes_n1_and_cuts_off_n2, "partitions cut n1 off"),
         (steps.exposes_stale_reads, in_turn("crash", "restart", 1), "while it is down"),
         (steps.exposes_stale_reads, in_turn("partition", "", 1.5), "left a fault in place"),
     ],

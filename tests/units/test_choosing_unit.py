@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.harness.units import rejection, solved
+from tests.harness.audit import in_audit
+from tests.harness.units import judge, passes, rejection, solved
 
 
 @pytest.mark.usefixtures("slow")
@@ -62,3 +63,23 @@ LUCKY_ANSWERS = [
 @pytest.mark.parametrize(("step", "code", "expected"), LUCKY_ANSWERS, ids=lambda value: value[-30:])
 def test_an_answer_that_fits_only_the_storys_data_is_rejected(step, code, expected):
     assert expected in rejection("choosing", step, code)
+
+
+WITH_NUMPY = """
+import numpy as np
+
+def write_latency(client, replicas):
+    trips = np.sort([round_trip(replicas[0], region) for region in replicas])
+    return round_trip(client, replicas[0]) + trips[len(replicas) // 2]
+
+def survives(replicas, quorum):
+    _, counts = np.unique(replicas, return_counts=True)
+    return len(replicas) - counts.max() >= quorum
+"""
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("step", [in_audit("estimate the latency"), in_audit("lose a region")])
+def test_an_answer_may_return_a_value_of_numpy(step):
+    card = judge("choosing", step, WITH_NUMPY)
+    assert passes(card), card.text

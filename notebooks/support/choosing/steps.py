@@ -7,6 +7,7 @@ the many drawn placements are compared with a calculation instead.
 from __future__ import annotations
 
 from collections.abc import Callable
+from numbers import Real
 from random import Random
 from typing import Any
 
@@ -50,10 +51,10 @@ def _draw_placements(rng: Random, fewest_replicas: int) -> list[list[str]]:
 def _check_estimate(write_latency: Any, client: str, replicas: list[str], actual: float) -> None:
     estimate = write_latency(client, list(replicas))
     call = f"`write_latency({client!r}, {replicas})`"
-    assert type(estimate) in (int, float), (
+    assert isinstance(estimate, Real), (
         f"{call} returned {estimate!r}, but should return milliseconds"
     )
-    assert abs(estimate - actual) <= TOLERANCE, (
+    assert abs(float(estimate) - actual) <= TOLERANCE, (
         f"{call} is {estimate:g} ms, but such a write takes {actual:g} ms. The leader in "
         f"{replicas[0]} replies once {len(replicas) // 2 + 1} of the {len(replicas)} replicas have "
         "the write, and it is one of them"
@@ -92,9 +93,7 @@ def _check_verdict(
 ) -> None:
     verdict = survives(list(replicas), quorum)
     call = f"`survives({replicas}, {quorum})`"
-    assert isinstance(verdict, bool), (
-        f"{call} returned {verdict!r}, but should return True or False"
-    )
+    assert verdict in (True, False), f"{call} returned {verdict!r}, but should return True or False"
     if fatal_region is None:
         assert verdict, f"{call} is False, but the store goes on whichever region is destroyed"
     else:

@@ -20,13 +20,20 @@ from .simulated import LocalReads, Simulated
 from .trials import EXPERIMENTS, recorded
 
 NEMESIS_API = ("ids", "run", "partition", "heal", "crash", "restart", "pause", "resume")
-SEEDS = (1, 2, 3)  # each has another first leader
+# Two parts of the range of Raft's election timeouts, in seconds. The first leader draws from the
+# short one, so that it stays the leader until a fault strikes that very server. Otherwise a
+# nemesis that spares it could succeed by luck, when a returning follower causes an election.
+SHORT_TIMEOUT = (0.15, 0.16)
+LONG_TIMEOUT = (0.21, 0.30)
+# By the first leader. In these runs the elections are so quick that a cut of one second is enough.
+SEEDS = {"n1": 4, "n2": 5, "n3": 6}
 
 # A small history: the outcome of adding each number, and the result of the final read.
 ADDITIONS = {11: "ok", 12: "ok", 13: "info", 14: "fail", 15: "info", 16: "ok", 17: "ok"}
 FINAL_READ = [11, 15, 16]
 # The numbers of additions in the drawn histories. Small ones have the most special cases.
-DRAWN_SIZES = (0, *[1] * 20, *[2] * 30, *[3] * 30, *range(4, 40), 400)
+DRAWN_SIZES = (0, *[1] * 20, *[2] * 30, *[3] * 30, *range(4, 40), 400, 2500)
+MOST_KEPT = 400  # of the numbers, so that the largest history loses about a thousand
 WHY_NOT_LOST = {  # by the outcome of the addition
     "ok": "it is in the final read",
     "info": "its outcome was unknown: the store never promised to keep it",
@@ -85,7 +92,7 @@ def finds_lost_writes(find: Callable[[str], Any], rng: Random) -> str:
         numbers = rng.sample(range(-size, rng.choice([2, 2, 1000]) * size), size)
         additions = {number: rng.choice(["ok", "ok", "info", "fail"]) for number in numbers}
         # A faulty store may keep a number even though it has refused it.
-        _check_history(lost, additions, rng.sample(numbers, rng.randint(0, size)))
+        _check_history(lost, additions, rng.sample(numbers, rng.randint(0, min(size, MOST_KEPT))))
 
     lost_counts = []
     for experiment in EXPERIMENTS[:2]:
@@ -117,13 +124,24 @@ def _run_restricted(nemesis: Callable[[Any], None], store: Simulated) -> None:
         raise
 
 
+def _store_led_by(favourite: str, seed: int) -> Simulated:
+    """Return the faulty store, once it has a leader. The favourite wins whenever it can."""
+
+    class Server(LocalReads):
+        def election_timeout(self) -> float:
+            return self.random.uniform(*(SHORT_TIMEOUT if self.id == favourite else LONG_TIMEOUT))
+
+    store = Simulated(Server, seed=seed)
+    store.run(until=Simulated.leader)
+    return store
+
+
 def exposes_stale_reads(find: Callable[[str], Any]) -> str:
     """Check that `nemesis` exposes `LocalReads` whichever server leads, and repairs its faults."""
     nemesis = partial(_run_restricted, find("nemesis"))
     stale_read_count = 0
-    for seed in SEEDS:
-        store = Simulated(LocalReads, seed=seed)
-        store.run(until=Simulated.leader)
+    for server, seed in SEEDS.items():
+        store = _store_led_by(server, seed)
         leader = store.leader()
         register_test(store, nemesis)
 
