@@ -22,6 +22,44 @@ STEP_OF_CELL = {
 }
 TRUNCATION = "self.log[:shared]"
 KIP_101 = "self.log and self.log[: sum(epoch <= self.log[-1].epoch for epoch in reply.epochs)]"
+COMMIT = "self.commit(msg.offset)"
+LOG = 'step.after["log"]'
+ORDER = "order = yield"
+ASK = "reply = await self.ask_leader(AskEpochs(epoch=self.epoch))"
+GIVES_UP = """import asyncio
+        try:
+            reply = await asyncio.wait_for(self.ask_leader(AskEpochs(epoch=self.epoch)), 30)
+        except TimeoutError:
+            return {}"""
+SUBTLE_MISTAKES = [
+    ("program", "reply.records", "[Record(self.epoch, r.value) for r in reply.records]", "differs"),
+    ("program", "[msg.offset :]", "[msg.offset :][:1000]", "exactly the remaining ones"),
+    ("program", COMMIT, f"if msg.offset == len(self.log): {COMMIT}", "should first commit"),
+    ("program", COMMIT, "self.commit(min(msg.offset, self.watermark + 8))", "should first commit"),
+    ("program", "[: self.watermark]", "[: max(self.watermark, len(self.log) - 100)]", "it keeps"),
+    ("workload", "{name} {number}", "{name}{number}", "more than once"),
+    ("workload", "{name} {number}", "{number}{name}", "more than once"),
+    ("workload", "{name} {number}", "{name[:4]} {number}", "more than once"),
+    ("workload", "itertools.count(1)", "range(100_000)", "stops after 100,000 orders"),
+    ("workload", ORDER, f"if s.now > 3600: return\n        {ORDER}", "must send orders forever"),
+    ("rule", LOG, f'{LOG}[: step.after["watermark"]]', "keeps the guarantee"),
+    ("rule", "call.reply and", "(call.reply or call.ended is None) and", "keeps the guarantee"),
+    (
+        "rule",
+        "    for call in",
+        "    values = iter(values)\n    for call in",
+        "keeps the guarantee",
+    ),
+    ("rule", "in past.calls", "in past.calls[-1000:]", "Days later"),
+    ("rule", "in past.calls", "in past.calls[:100]", "Days later"),
+    ("rule", "call.reply and", "call.reply and call.time > past.now - 3600 and", "Days later"),
+    ("model", "*network))", "*network), bandwidth=100)", "bandwidth"),
+    ("fix", ASK, GIVES_UP.format("None"), "has committed"),
+    ("fix", ASK, GIVES_UP.format("await super().truncate()"), "leads without"),
+    ("fix", ASK, f"{ASK}\n        if not reply.epochs: return", "has committed"),
+    ("fix", TRUNCATION, "self.log[: max(shared, len(self.log) - 100)]", "has committed"),
+    ("fix", "in self.log])", "in self.log[:100]])", "leads without"),
+]
 
 
 def edited(cell, old, new):
@@ -45,7 +83,7 @@ def edited(cell, old, new):
         ("program", "epoch=self.epoch", "epoch=1", "In epoch 2"),
         in_audit("workload", "itertools.count(1)", "range(1000)", "must send orders forever"),
         in_audit("workload", "{name} {number}", "{name[0]} {number}", "more than once"),
-        ("rule", "in past.calls", "in past.calls[-3:]", "these were acknowledged"),
+        ("rule", "in past.calls", "in past.calls[-3:]", "these orders were acknowledged"),
         ("rule", "not in values", "not in str(values)", "appended a 0"),
         ("model", "of=BROKERS", "of=BROKERS, downtime=(0, 1)", "any length of time"),
         ("fix", TRUNCATION, "self.log[: max(shared, len(self.log) - 8)]", "has committed"),
@@ -62,6 +100,7 @@ def edited(cell, old, new):
         ("fix", TRUNCATION, "self.log[: self.watermark]", "leads without"),
         ("fix", TRUNCATION, KIP_101, "has committed"),
         ("fix", "self.leads(msg.epoch)", "False", "record is acknowledged in"),
+        *(in_audit(*case) for case in SUBTLE_MISTAKES),
     ],
 )
 def test_a_wrong_answer_is_told_its_cause(cell, old, new, expected):
@@ -87,6 +126,7 @@ class FixedBroker(Broker):
         ("program", "self.log = self.log[: self.watermark]", "del self.log[self.watermark :]"),
         in_audit("workload", "order.reply is None", "True"),
         in_audit("workload", "{name} {number}", "{s.random.getrandbits(64)}"),
+        in_audit("workload", "{name} {number}", "{name} {s.cluster.now}"),
         in_audit("rule", "in past.calls", "in reversed(past.calls)"),
         ("model", "Crashes(of=BROKERS)", "Crashes(of=('b1',), at_once=1), Crashes(of=('b2',))"),
     ],

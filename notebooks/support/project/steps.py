@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import inspect
 import itertools
-from collections import Counter
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from random import Random
 from typing import Any
 
@@ -30,9 +30,10 @@ from labkit.authoring import (
     describe_call,
     describe_value,
 )
+from labkit.client import Operation
 from labkit.explore import Activity, Crashes, Delays, MessageLoss, Partitions, SystemModel
 
-from .kafka import BROKERS, BaseBroker, Produce, Record, Stored, kafka
+from .kafka import BROKERS, Assignment, BaseBroker, Produce, Record, Stored, kafka
 
 Find = Callable[[str], Any]
 
@@ -41,6 +42,8 @@ CUSTOMERS = ("ann", "bob", "anna", "abe", "cleo", "dan", "eve", "zoe")
 FAILOVER_SECONDS = 0.5  # a session timeout, a heartbeat interval and a round trip, rounded up
 ATTACK_SECONDS = 3.0
 RECOVERY_SECONDS = 1.5  # time for late messages, a failover and a client's timeouts
+DAY = 24 * 3600.0  # seconds
+LONG_LOG = 1100  # records; more than a limit of 1,000 or 1,024 would allow
 ROLES = {"b1": "FixedBroker", "b2": "FixedBroker", "controller": "Controller"}
 MODEL = SystemModel(
     clusters=ROLES, faults=(Crashes(of=BROKERS), Partitions(), MessageLoss(), Delays())
@@ -174,6 +177,8 @@ def check_program(find: Find, rng: Random) -> str:
                 _check_catching_up(cluster, leader, rng.randint(1, most_records), rng)
             count = most_records if epoch == 1 else rng.randint(0, most_records)
             _check_failover(cluster, leader, find("Fetch"), count, rng)
+    for length in (8, 2 * LONG_LOG):
+        _check_inherited_log(find("Broker"), find("Fetch"), length, rng)
     return "The brokers followed the description in every run."
 
 
@@ -300,9 +305,11 @@ def _check_replies(cluster: Cluster, leader_id: str, fetch: type, rng: Random) -
         (leader_id, leader.epoch + rng.randint(1, 3)),
         (_other_broker(leader_id), leader.epoch),
     ):
+        broker: Any = cluster.nodes[receiver]
+        old_watermark = broker.watermark
         request = client.invoke(receiver, fetch(epoch=epoch, offset=len(leader.log)), timeout=0.05)
         cluster.run(0.06)
-        assert request.reply is None and leader.watermark == watermark, (
+        assert request.reply is None and broker.watermark == old_watermark, (
             f"{receiver} acts on a `Fetch` of epoch {epoch}, although it does not lead that epoch."
         )
 
@@ -336,10 +343,64 @@ def _check_failover(cluster: Cluster, leader_id: str, fetch: type, count: int, r
     _require_truncation(leader, log, committed, "When it starts to follow")
 
 
+def _check_inherited_log(broker: Any, fetch: type, length: int, rng: Random) -> None:
+    """Both brokers restart with a log from earlier epochs, of which little is committed."""
+    epoch = rng.randint(3, 12)
+    leader_id, follower_id = rng.sample(BROKERS, 2)
+    epochs = sorted(rng.choices(range(1, epoch), k=length))
+    log = [Record(earlier_epoch, rng.choice(ORDERS)) for earlier_epoch in epochs]
+    watermark = rng.randint(1, length // 4)
+
+    class Restarted(broker):
+        def start(self) -> None:
+            self.disk["log"] = (log, watermark)
+            self.disk["assignment"] = (epoch, leader_id)
+            super().start()
+
+        def send_heartbeat(self) -> None:
+            pass
+
+    cluster = Cluster(nodes=dict.fromkeys(BROKERS, Restarted), latency=0.02)
+    cluster.link(*BROKERS, cut=True)
+    cluster.run(0.05)
+    follower: Any = cluster.nodes[follower_id]
+    _require_truncation(follower, log, watermark, "After a restart")
+
+    setting = (
+        f"{leader_id} leads epoch {epoch} with {length} records from earlier epochs, and a high "
+        f"watermark of {watermark}."
+    )
+    offset = rng.randrange(3 * length // 4, length)
+    request = cluster.client("bob").invoke(leader_id, fetch(epoch=epoch, offset=offset))
+    cluster.run(0.05)
+    _require_no_exception(cluster)
+    reply: Any = request.reply
+    assert reply is not None, f"{setting} It does not answer a `Fetch` for offset {offset}."
+    assert reply.watermark == offset, (
+        f"{setting} It answers a `Fetch` for offset {offset} with a high watermark of "
+        f"{reply.watermark}. It should first commit all records before that offset."
+    )
+
+    cluster.heal()
+    cluster.run(until=lambda _: len(follower.log) != watermark, limit=FAILOVER_SECONDS)
+    assert len(follower.log) == length, (
+        f"{setting} After a `Fetch` for offset {watermark}, {follower_id} has "
+        f"{len(follower.log)} records. One reply should bring exactly the remaining ones."
+    )
+    assert follower.log == log, (
+        f"{setting} {follower_id} fetches them, but its log differs. Each record should keep its "
+        "value, and the epoch in which it was appended."
+    )
+
+
 # --- The workload
 
 
 MANY_ORDERS = 2200  # of two producers together, so that a counter to 1,000 runs out
+# Without a simulation, a producer can be taken much further: through an outage that outlasts 1,000
+# attempts, and then beyond a counter to 100,000.
+REHEARSED_TIMEOUTS = 1100
+REHEARSED_STEPS = 102_000
 
 
 def _start_producers(find: Find, broker: type, names: Sequence[str], rng: Random) -> Scenario:
@@ -351,11 +412,14 @@ def _start_producers(find: Find, broker: type, names: Sequence[str], rng: Random
 
 
 def _require_unique_values(s: Scenario) -> None:
-    counts = Counter(order.request.value for order in s.cluster.history)
-    for value, count in counts.items():
-        assert count == 1, (
-            f"“{value}” is sent more than once. If one copy were lost, another would hide that."
+    sender_by_value: dict[str, str] = {}
+    for order in s.cluster.history:
+        value = order.request.value
+        assert value not in sender_by_value, (
+            f"“{value}” is sent more than once: by the producer “{sender_by_value[value]}”, and "
+            f"then by “{order.client}”. If one copy were lost, another would hide that."
         )
+        sender_by_value[value] = order.client
 
 
 def _check_failovers(s: Scenario, names: Sequence[str], outages: Sequence[float]) -> None:
@@ -406,22 +470,68 @@ def _check_endurance(s: Scenario, names: Sequence[str]) -> None:
     _require_unique_values(s)
 
 
+class _Rehearsal(Scenario):
+    """Completes each order at once, and counts a minute for it. The first ones time out."""
+
+    order_count = 0
+
+    @property
+    def now(self) -> float:
+        return 60.0 * self.order_count
+
+    def invoke(self, client: str, to: str, kind: Any, /, **options: Any) -> Operation:
+        order = Operation(client, self.order_count + 1, to, kind, invoked=self.now)
+        self.order_count += 1
+        order.completed = self.now
+        order.outcome = "info"
+        if self.order_count > REHEARSED_TIMEOUTS:
+            order.outcome = "ok"
+            order.reply = Stored()
+        return order
+
+
+def _check_persistence(find: Find) -> None:
+    """Check that a producer neither gives up in a long outage nor stops long afterwards."""
+    s = _Rehearsal(Cluster(nodes=kafka(_InstantBroker)), "rehearsal")
+    producer = find("producer")(s, "ann")
+    has_stopped = False
+    # A producer may look at the cluster, which stands still here. What it raises proves nothing.
+    with suppress(Exception):
+        try:
+            awaited = next(producer)
+            for _ in range(REHEARSED_STEPS):
+                awaited = producer.send(awaited if isinstance(awaited, Operation) else None)
+        except StopIteration:
+            has_stopped = True
+    timeout_count = min(s.order_count, REHEARSED_TIMEOUTS)
+    assert not has_stopped, (
+        f"A producer stops after {s.order_count:,} orders in {s.now:,.0f} s, of which the first "
+        f"{timeout_count:,} timed out. It must send orders forever."
+    )
+
+
 def check_workload(find: Find, rng: Random) -> str:
     """Check that producers follow failovers, never stop, and send unique values."""
     names = ["ann", "bob"]
     s = _start_producers(find, find("Broker"), names, rng)
-    _check_failovers(s, names, [FAILOVER_SECONDS] * 3)
+    _check_failovers(s, names, [FAILOVER_SECONDS] * 2)
 
-    names = rng.sample(CUSTOMERS[3:], 2)
+    # With the following names, a value must show where the name ends and a number begins.
+    customer = rng.choice(CUSTOMERS[3:])
+    names = [customer, f"1{customer}"]
     outages = [FAILOVER_SECONDS, rng.randint(4, 6), FAILOVER_SECONDS, 0.0]
     _check_failovers(_start_producers(find, find("Broker"), names, rng), names, outages)
 
-    names = rng.choice([["ann", "anna"], ["abe", "abel"], ["dan", "dana"]])
+    names = ["customer1", "customer11"]
     _check_endurance(_start_producers(find, _InstantBroker, names, rng), names)
+    _check_persistence(find)
     return "Your producers found each new leader, kept sending, and sent no value twice."
 
 
 # --- The rule
+
+LATE_LOSSES = ((120, -1), (LONG_LOG, 0))  # the number of orders, and the offset of the lost one
+LAST_EPOCH = 6  # of a run with such a loss
 
 
 def _innocent_run(broker: type) -> Trace:
@@ -431,6 +541,25 @@ def _innocent_run(broker: type) -> Trace:
     cluster.run(FAILOVER_SECONDS)
     cluster.partition({"b1"}, {"b2", "controller"})
     cluster.client("ann").invoke("b1", Produce(value="milk"), timeout=0.1)
+    cluster.run(FAILOVER_SECONDS)
+    return cluster.trace
+
+
+def _hurried_run(broker: type) -> Trace:
+    """Orders overtake each other, and the leader crashes before the follower knows of their commit.
+
+    When the follower takes over, another client is still waiting for the old leader.
+    """
+    cluster = Cluster(nodes=kafka(broker), seed=1, latency=0.02)
+    orders = []
+    for client, value, latency in (("ann", "jam", 0.015), ("bob", "tea", 0.005)):
+        sender = cluster.client(client)
+        cluster.link(client, latency=latency)
+        orders.append(sender.invoke("b1", Produce(value)))
+    cluster.run(until=lambda _: all(order.completed for order in orders))
+    cluster.crash("b1")
+    cluster.link(*BROKERS, cut=True)  # which loses the reply with the new high watermark
+    cluster.client("eve").invoke("b1", Produce("milk"), timeout=None)
     cluster.run(FAILOVER_SECONDS)
     return cluster.trace
 
@@ -508,7 +637,8 @@ def _require_silence(rule: Rule, trace: Trace) -> None:
     if violation := rule(trace):
         raise AssertionError(
             f"Your rule reports “{violation.message}” in a run that keeps the guarantee. Nothing "
-            "is promised about a follower's log, or about a record that was not acknowledged."
+            "is promised about a follower's log, about a record that was not acknowledged, or "
+            "about the order of the records. A record above the high watermark counts too."
         )
 
 
@@ -525,27 +655,69 @@ def _check_drawn_loss(find: Find, rng: Random, order_count: int, action: str) ->
         return DAMAGES[action](log, [record.value for record in log].index(lost_value))
 
     assert find("durability")(_drawn_run(find("Broker"), orders, failover_count, damage)), (
-        f"In a run with {len(orders)} orders, these were acknowledged: {sorted(acknowledged)}. We "
+        f"In one run, these orders were acknowledged: {sorted(acknowledged)}. We "
         f"{action.format(lost_value)} the log of {BROKERS[failover_count % 2]} when it became the "
         f"leader of epoch {failover_count + 1}. Your rule did not notice."
+    )
+
+
+def _check_late_loss(rule: Rule, order_count: int, lost_offset: int) -> None:
+    """Try the rule on many orders and many failovers, a day apart. Only the last loses a record."""
+    log = [Record(1, f"ann {number}") for number in range(1, order_count + 1)]
+
+    class Appointed(_InstantBroker):
+        """Gets its log with its role, so that a long run is quick."""
+
+        def start(self) -> None:
+            self.assignment(Assignment(epoch=1, leader=BROKERS[0]), "controller")
+
+        @on(Assignment)
+        def assignment(self, msg: Assignment, sender: str) -> None:
+            self.epoch = msg.epoch
+            self.leader = msg.leader
+            self.role = "leader" if msg.leader == self.id else "follower"
+            self.log = list(log) if msg.epoch > 1 else []
+            if msg.epoch == LAST_EPOCH and self.role == "leader":
+                del self.log[lost_offset]
+            self.watermark = len(self.log)
+
+    cluster = Cluster(nodes=kafka(Appointed), latency=0.01)
+    for record in log:
+        cluster.client("ann").call(BROKERS[0], Produce(record.value))
+    for epoch in range(2, LAST_EPOCH + 1):
+        if epoch == LAST_EPOCH:
+            _require_silence(rule, cluster.trace)
+        leader = BROKERS[(epoch - 1) % 2]
+        for broker in (_other_broker(leader), leader):
+            cluster.send("controller", broker, Assignment(epoch=epoch, leader=leader))
+            cluster.run(DAY / 2)
+    assert rule(cluster.trace), (
+        f"In one run, {order_count:,} orders were acknowledged. Days later, we removed "
+        f"“{log[lost_offset].value}” from the log of {leader} when it became the leader of epoch "
+        f"{LAST_EPOCH}. Your rule did not notice."
     )
 
 
 def check_rule(find: Find, rng: Random) -> str:
     """Check that the learner's rule reports a loss, and only a loss."""
     rule = find("durability")
-    _require_silence(rule, _innocent_run(find("Broker")))
+    innocent_runs = (_innocent_run, _hurried_run)
+    for run in innocent_runs:
+        _require_silence(rule, run(find("Broker")))
     for value in ORDERS:
         assert rule(_guilty_run(find("Broker"), value)), (
             f"We replaced “{value}” in the log of a new leader, after it had been acknowledged. "
             "Your rule did not notice."
         )
-    drawn_cases = list(itertools.product((1, 3, 6, 24), DAMAGES))
+    drawn_cases = list(itertools.product((1, 3, 9), DAMAGES))
     for order_count, action in drawn_cases:
         _check_drawn_loss(find, rng, order_count, action)
+    for order_count, lost_offset in LATE_LOSSES:
+        _check_late_loss(rule, order_count, lost_offset)
+    pair_count = len(drawn_cases) + len(LATE_LOSSES)
     return (
-        f"Your rule reports {len(ORDERS) + len(drawn_cases)} planted losses, and accepts "
-        f"{1 + len(drawn_cases)} runs that keep the guarantee."
+        f"Your rule reports {len(ORDERS) + pair_count} planted losses, and accepts "
+        f"{len(innocent_runs) + pair_count} runs that keep the guarantee."
     )
 
 
@@ -595,10 +767,17 @@ def check_model(find: Find) -> str:
         "The assumptions do not say that losses are rare, but your model does."
     )
     assert not model.fifo, "Messages may overtake each other, but not in your model."
+    assert model.bandwidth is None, "The assumptions put no limit on the bandwidth, but you do."
     return " ".join(fault.describe() for fault in model.faults)
 
 
 # --- The fix
+
+# A follower cannot reach its leader for so many seconds, which outlasts a timeout of 30 s, or 300
+# attempts. Heartbeats make a longer wait slow.
+LONG_CUT = 32.0
+LARGE_BURST = 110  # orders; more than a limit of 100 records would allow
+ROUND_TRIP = 0.05  # seconds, at most
 
 
 def _producer(s: Scenario, broker: str) -> Activity:
@@ -624,10 +803,19 @@ def _alternating_leaders(s: Scenario) -> None:
         s.wait(FAILOVER_SECONDS, up_to=1.5 * FAILOVER_SECONDS)
 
 
-def _burst(s: Scenario, broker: str, rng: Random) -> None:
-    """Send a broker up to a dozen orders at once, whose values do not tell where they went."""
-    for _ in range(rng.choice([2, rng.randint(3, 12), 12])):
+def _burst(s: Scenario, broker: str, rng: Random, size: int | None = None) -> None:
+    """Send a broker orders at once, whose values do not tell where they went.
+
+    By default there are up to a dozen.
+    """
+    for _ in range(size or rng.choice([2, rng.randint(3, 12), 12])):
         s.invoke(s.idle_client(), broker, Produce(value=f"{rng.getrandbits(32):x}"), timeout=0.3)
+
+
+def _wait_for_reply(s: Scenario, leader: str) -> None:
+    link = (leader, _other_broker(leader))
+    replies = s.sends(where=lambda reply: (reply.sender, reply.receiver) == link)
+    s.wait_until(replies, 0.1, may_time_out="the follower need not ask anything")
 
 
 def _restart_in_a_burst(s: Scenario) -> None:
@@ -646,8 +834,7 @@ def _restart_in_a_burst(s: Scenario) -> None:
     s.restart(follower)
     s.wait(0.001)
     for _ in range(rng.choice([0, 1, 1, 1, 2])):  # the replies that the follower still gets
-        replies = s.sends(where=lambda reply: (reply.sender, reply.receiver) == (leader, follower))
-        s.wait_until(replies, 0.1, may_time_out="the follower need not ask anything")
+        _wait_for_reply(s, leader)
     s.crash(leader)
     s.wait(FAILOVER_SECONDS)
 
@@ -670,20 +857,73 @@ def _random_faults(s: Scenario) -> None:
     s.attack(MODEL, seconds=ATTACK_SECONDS)
 
 
-ATTACKS = (
+def _long_cut_then_failover(s: Scenario) -> None:
+    """The follower restarts just as a record is committed, and never reaches that leader again."""
+    _burst(s, "b1", s.rng("faults"))
+    s.wait_until(s.sends("Stored"), 1.0, may_time_out="the rule Progress reports it")
+    s.cluster.link(*BROKERS, cut=True)
+    s.restart("b2")
+    s.wait(LONG_CUT)
+    s.crash("b1")
+    s.wait(FAILOVER_SECONDS)
+
+
+def _long_cut_from_an_idle_leader(s: Scenario) -> None:
+    """The old leader has records, and for a long time cannot ask the new one, which has none."""
+    s.isolate("b1")
+    _burst(s, "b1", s.rng("faults"))
+    s.wait(FAILOVER_SECONDS)
+    s.repair()
+    s.cluster.link(*BROKERS, cut=True)
+    s.wait(LONG_CUT)
+    s.repair()
+    s.wait(RECOVERY_SECONDS + FAILOVER_SECONDS)
+
+
+def _large_bursts(s: Scenario) -> None:
+    """A follower must keep a long log, and later another must remove many records."""
+    rng = s.rng("faults")
+    _burst(s, "b1", rng, LARGE_BURST)
+    s.wait(FAILOVER_SECONDS)
+    s.crash("b2")
+    s.wait(ROUND_TRIP)  # until its last request has been answered
+    s.restart("b2")
+    _wait_for_reply(s, "b1")
+    s.crash("b1")
+    s.wait(FAILOVER_SECONDS)
+
+    _burst(s, "b2", rng, LARGE_BURST)
+    s.wait(0.1)
+    s.isolate("b2")
+    s.restart("b1")
+    s.wait(2 * FAILOVER_SECONDS)
+    s.repair()
+    s.wait(FAILOVER_SECONDS + LARGE_BURST * ROUND_TRIP)  # a follower may ask about each record
+
+
+# During these attacks, a client keeps writing at each broker. Their timing varies from run to run.
+BUSY_ATTACKS = (
     _restart_then_failover,
     _alternating_leaders,
     _random_faults,
     _restart_in_a_burst,
     _bursts_at_alternating_leaders,
 )
+# These take longer, so each has one run, and those clients begin only afterwards.
+QUIET_ATTACKS = (_long_cut_then_failover, _long_cut_from_an_idle_leader, _large_bursts)
+ATTACKS = 6 * BUSY_ATTACKS + QUIET_ATTACKS
 
 
 def failovers(s: Scenario) -> None:
-    """A client writes at each broker, through faults of a kind that the seed chooses."""
-    s.spawn(*(_producer(s, broker) for broker in BROKERS))
+    """A client writes at each broker, during or after faults of a kind that the seed chooses."""
+    producers = [_producer(s, broker) for broker in BROKERS]
     attack = s.draw(attack=ATTACKS)
-    attack(s)
+    if attack in BUSY_ATTACKS:
+        s.spawn(*producers)
+        attack(s)
+    else:
+        attack(s)
+        s.spawn(*producers)
     s.repair()
     s.wait(RECOVERY_SECONDS + FAILOVER_SECONDS)
 
@@ -722,7 +962,7 @@ STEPS = (
             roles=ROLES,
         ),
         report_fix,
-        seeds=range(8 * len(ATTACKS)),
+        seeds=range(len(ATTACKS)),
         repairs=Repair(
             "lose the figs", replaces={"Broker": "FixedBroker"}, outcome=describe_brokers
         ),
