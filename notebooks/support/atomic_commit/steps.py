@@ -79,9 +79,7 @@ def summer(s: Scenario) -> None:
 def _hold_votes(s: Scenario, company: str) -> None:
     s.cluster.link(company, "agency", one_way=True, clog=True)
     s.wait(0.2)
-    s.cluster.pause("agency")  # Time passes at no cost, even if the agency polls.
-    s.wait(LONG_PAUSE)
-    s.cluster.resume("agency")
+    s.pause("agency", seconds=LONG_PAUSE)
     s.wait(0.01)
     s.cluster.link(company, "agency", one_way=True, clog=False)
 

@@ -98,11 +98,7 @@ def _delay_one_copy(s: Scenario) -> None:
     if copies := s.in_flight("Post"):
         s.delay(s.random.choice(copies), FORTY_DAYS + SLOWEST_LATENCY)
     s.wait(SETTLE_TIME)
-    for phone in s.nodes():
-        s.cluster.pause(phone)
-    s.wait(FORTY_DAYS)
-    for phone in s.nodes():
-        s.cluster.resume(phone)
+    s.pause(*s.nodes(), seconds=FORTY_DAYS)
 
 
 def busy_chat(s: Scenario) -> None:

@@ -48,12 +48,7 @@ COPIES = 25  # of a Prepare that has to wait; outlasts a seat that loses its pat
 
 def _pause_for_long(s: Scenario) -> None:
     """Let a long time pass, which costs nothing while the servers are paused."""
-    nodes = s.running()
-    for node in nodes:
-        s.cluster.pause(node)
-    s.wait(LONG_PAUSE)
-    for node in nodes:
-        s.cluster.resume(node)
+    s.pause(*s.running(), seconds=LONG_PAUSE)
     s.wait(ELECTION_SECONDS)
 
 

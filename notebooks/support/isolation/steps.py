@@ -71,15 +71,6 @@ def _is_stuck(s: Scenario) -> Callable[[], bool]:
     return is_stuck
 
 
-def _pause_for_long(s: Scenario, nodes: Sequence[str]) -> None:
-    """Let a long time pass. That costs nothing if the nodes that may poll are paused."""
-    for node in nodes:
-        s.cluster.pause(node)
-    s.wait(LONG_PAUSE)
-    for node in nodes:
-        s.cluster.resume(node)
-
-
 def _hold_for_many_steps(s: Scenario) -> None:
     """Run until a waiting handler has polled very often, or has stopped waiting."""
     replies = s.sends("Done")
@@ -125,7 +116,7 @@ def save(s: Scenario) -> None:
             s.wait(0.01)
             if plot == "long wait":
                 _hold_for_many_steps(s)
-            _pause_for_long(s, ["bank"])
+            s.pause("bank", seconds=LONG_PAUSE)
             s.wait(0.05)
             s.cluster.resume(read.sender)
     s.wait_until(_is_stuck(s), 20.0, may_time_out="the savers have finished")
@@ -252,7 +243,7 @@ def opposite_transfers(s: Scenario) -> None:
     start_transfers(s, transfers)
     s.wait(10.0)
     if not is_story:
-        _pause_for_long(s, list(transfers))
+        s.pause(*transfers, seconds=LONG_PAUSE)
         s.wait(0.01)
         # If a client asks for two locks at once, either request may arrive first.
         for lock in s.in_flight("Lock"):
@@ -295,7 +286,7 @@ def _stall_a_later_request(s: Scenario, banks: Sequence[str]) -> None:
     sends = s.sends(s.draw(stalled_request=("Lock", "Read", "Euros", "Unlock")))
     _wait_for_transfers(s, sends, 1.0)
     if sends():
-        _pause_for_long(s, banks)  # All of them, because those with a waiting client poll.
+        s.pause(*banks, seconds=LONG_PAUSE)  # All, because those with a waiting client poll.
 
 
 two_phases = Rule(

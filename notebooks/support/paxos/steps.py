@@ -89,9 +89,7 @@ def _stall(s: Scenario, proposer: str) -> None:
     """Hold back a proposer's messages for longer than she would wait, if she had a timeout."""
     s.cluster.link(proposer, clog=True)
     s.wait(STALL)
-    s.cluster.pause(proposer)
-    s.wait(LONG_PAUSE)
-    s.cluster.resume(proposer)
+    s.pause(proposer, seconds=LONG_PAUSE)
     s.wait(FAST_LATENCY)
     s.cluster.link(proposer, clog=False)
 

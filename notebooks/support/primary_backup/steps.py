@@ -52,11 +52,7 @@ def _wait_for_seats(s: Scenario, count: int) -> None:
 
 def _pause_for_a_year(s: Scenario) -> None:
     """Outlast any deadline. The pause saves simulating a year of retries."""
-    for node in s.nodes():
-        s.cluster.pause(node)
-    s.wait(YEAR)
-    for node in s.nodes():
-        s.cluster.resume(node)
+    s.pause(*s.nodes(), seconds=YEAR)
     s.wait(FAILOVER_SECONDS)  # The overdue timers expire.
 
 

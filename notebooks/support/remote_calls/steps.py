@@ -69,9 +69,7 @@ def year(s: Scenario) -> None:
         s.cluster.link("ann", "shop", cut=True)
         s.wait(outage)
         if outage == max(OUTAGES):
-            s.cluster.pause("ann")  # This saves simulating ten years of retries.
-            s.wait(TEN_YEARS)
-            s.cluster.resume("ann")
+            s.pause("ann", seconds=TEN_YEARS)
             s.wait(1.0)
         s.cluster.heal()
     s.cluster.run(YEAR_SECONDS + outage)

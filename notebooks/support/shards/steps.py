@@ -172,11 +172,7 @@ def _has_arrived(s: Scenario) -> bool:
 def _let_a_long_time_pass(s: Scenario) -> None:
     """Pause everybody meanwhile, so that the time costs nothing."""
     s.hold_activities(until=s.now + LONG_PAUSE)
-    for server in ("old", "new"):
-        s.cluster.pause(server)
-    s.wait(LONG_PAUSE)
-    for server in ("old", "new"):
-        s.cluster.resume(server)
+    s.pause("old", "new", seconds=LONG_PAUSE)
 
 
 def _lose_in_a_row(s: Scenario, sender: str, receiver: str, losses: int) -> None:

@@ -218,9 +218,7 @@ def evening(s: Scenario) -> None:
         else:
             _move_cheque_during_round(s)
             if s.in_flight("Cheque"):  # Otherwise her three seconds have begun.
-                cluster.pause("auditor")  # This outlasts any deadline, at no cost.
-                s.wait(YEAR)
-                cluster.resume("auditor")
+                s.pause("auditor", seconds=YEAR)
             s.wait(s.draw(hold=(CLOSING_DEADLINE, 0.3)))
         cluster.link(clog=False)
     cluster.run(2.0 + CLOSING_DEADLINE)

@@ -71,11 +71,7 @@ def _affordable_outage(s: Scenario) -> float:
 
 def _pause_for_a_year(s: Scenario) -> None:
     """Outlast any deadline. The pause saves simulating a year of repetitions."""
-    for villager in s.nodes():
-        s.cluster.pause(villager)
-    s.wait(YEAR)
-    for villager in s.nodes():
-        s.cluster.resume(villager)
+    s.pause(*s.nodes(), seconds=YEAR)
     s.wait(1.0)  # The overdue timers expire.
 
 

@@ -65,6 +65,14 @@ def test_a_scenario_sees_boots_and_one_way_cuts():
     assert (s.connected("n1", "n2"), s.connected("n2", "n1")) == (False, True)
 
 
+def test_a_paused_node_handles_its_messages_only_after_the_pause():
+    s = Scenario(build(size=2), "test")
+    s.pause("n2", seconds=86_400.0)
+    assert (s.now, s.state("n2")["heard"]) == (86_400.0, [])
+    s.wait(0.001)
+    assert s.state("n2")["heard"] == ["one", "two", "three"]
+
+
 def expect_an_answer(s):
     s.wait_until(lambda: s.state("n1")["heard"], 0.3, expecting="n1 gets an answer")
 
