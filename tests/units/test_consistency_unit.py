@@ -252,6 +252,33 @@ class ConvergingCity(ConvergingCity):
         if round(note.time, 1) > round(self.times.get(note.key, -1), 1):
             City.keep(self, note, sender)
 """
+BEHIND = "self.times.get(msg.key, 0) < msg.since"
+KEEPS = """
+class ConvergingCity(SessionCity):
+    def keep(self, note, sender):
+        time = self.times.get(note.key, 0)
+        if {}:
+            City.keep(self, note, sender)
+"""
+KEEPS_ITS_OWN_TIMES = """
+class ConvergingCity(SessionCity):
+    def keep(self, note, sender):
+        self.latest = getattr(self, "latest", {})
+        if note.time > self.latest.get(note.key, 0):
+            self.latest[note.key] = note.time
+            self.notes[note.key] = note.value
+"""
+STOPS_COPYING = "await asyncio.wait([asyncio.create_task(self.copy_to_tokyo(note))], timeout=3600)"
+
+
+def waits(condition, sleep="0.1"):
+    """Return a loop that can use its start `began`, its `tries`, and the city's `waiting` reads."""
+    return f"""began, tries = self.now, 0
+        self.waiting = getattr(self, "waiting", 0) + 1
+        while {condition}:
+            tries += 1
+            await self.sleep({sleep})
+        self.waiting -= 1"""
 
 
 @pytest.mark.usefixtures("slow")
@@ -265,8 +292,8 @@ class ConvergingCity(ConvergingCity):
         ),
         (
             "fresh",
-            SESSION.format("if self.times.get(msg.key, 0) < msg.since: await self.sleep(9.5)"),
-            "says 'nothing'",
+            SESSION.format("if self.times.get(msg.key, 0) < msg.since: await self.sleep(8.9)"),
+            "Ann had written",
         ),
         (
             "fresh",
@@ -276,6 +303,37 @@ class ConvergingCity(ConvergingCity):
         ("fresh", TELLS_NEWCOMERS_NOTHING, "not its own"),
         ("agree", SKIPS_EQUAL_VALUES, "diverge"),
         in_audit("agree", ROUNDS_THE_TIME, "diverge"),
+        in_audit("agree", KEEPS.format("note.time > time or self.now > time + 3600"), "diverge"),
+        in_audit("agree", KEEPS.format("note.time > time + 0.0001"), "diverge"),
+        in_audit(
+            "agree", KEEPS.format("not self.notes.get(note.key) or note.time > time"), "empty"
+        ),
+        in_audit("agree", KEEPS_ITS_OWN_TIMES, "lacks the timestamp"),
+        in_audit("fresh", SESSION.format(waits(f"{BEHIND} - 0.001")), "Ann had written"),
+        in_audit(
+            "fresh", SESSION.format(waits(f"{BEHIND} and self.now < began + 86400")), " says "
+        ),
+        in_audit("fresh", SESSION.format(waits(f"{BEHIND} and tries < 600")), " says "),
+        in_audit("fresh", SESSION.format(waits(f"{BEHIND} and self.waiting < 6")), " says "),
+        *(
+            in_audit("fast reads", LOCAL.format(BUSY_WRITE, waits(condition)), "had already read")
+            for condition in (
+                "self.busy and self.now < began + 86400",
+                "self.busy and tries < 600",
+                "self.busy and self.waiting < 6",
+            )
+        ),
+        in_audit(
+            "fast reads",
+            LOCAL.format(BUSY_WRITE.replace("True", "msg.value"), waits("self.busy")),
+            "had already read ''",
+        ),
+        in_audit(
+            "fast reads",
+            "import asyncio"
+            + LOCAL.format(BUSY_WRITE.replace(COPY, STOPS_COPYING), waits("self.busy")),
+            "had already written",
+        ),
         in_audit(
             "fast reads",
             LOCAL.format(
@@ -304,6 +362,8 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
             SESSION.format("while self.times.get(msg.key, 0) < msg.since: await self.sleep(2)"),
         ),
         in_audit("fast reads", LOCAL.format(BUSY_WRITE, "while self.busy: await self.sleep(0.01)")),
+        in_audit("fresh", SESSION.format(waits(BEHIND, sleep="0.01 * 2**tries"))),
+        in_audit("agree", KEEPS.format("note.time >= time")),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -5,7 +5,7 @@ The tasks: session guarantees, convergence, and linearizable local reads.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import count
 from typing import Any
 
@@ -32,21 +32,66 @@ from labkit.authoring import (
 CITIES = ("paris", "tokyo")
 REPLY_TIME = 1.0  # seconds within which a replica must reply if it is up to date for the client
 MAX_REPLICATION_DELAY = 9.0  # the longest replication delay in the stories, in seconds
-LONG_DELAY = 40.0  # seconds: it outlasts a replica that stops waiting
+WEEK = 7 * 24 * 3600.0  # seconds: it outlasts a replica that stops waiting after some time
+# These outlast a replica that stops waiting after some number of tries. More would make its verdict
+# slow, because each try of a failing run is traced.
+MAX_POLLS = 2_000
+POLLING_TIME = 3 * 3600.0  # seconds that suffice for those tries
+HELD = 100 * WEEK  # a message with this latency arrives only when the scenario delivers it
+CROWD = 20  # readers that wait at once, more than a replica with a few places for them can hold
+INSTANT = 1e-6  # seconds between two writes that rounded timestamps cannot tell apart
 KEYS = ("dinner", "lunch", "breakfast", "party", "picnic")
 DISHES = ("sushi", "pizza", "soup", "rice", "curry", "tacos", "pasta", "salad", "stew", "fish")
 FRIENDS = ("Ann", "Bob", "Cho", "Dan")
 # A run's budget. Waiting replicas poll, and some learners let them do so a thousand times a second.
 MAX_STEPS = 500_000
 # Seconds between the cities. They differ widely, so that no fixed sleep can stand for a message.
-LINK_LATENCIES = (0.3, 1.0, 5.0, 0.05, 20.0)
+LINK_LATENCIES = (0.3, 1.0, 5.0, 0.05)
+# For each run with fast reads, the city whose messages are held, if any.
+HELD_SENDERS = (None,) * 3 * len(LINK_LATENCIES) + CITIES
 LOCAL_REPLY_TIME = 0.001  # seconds that a replica may take to reply "at once"
 
 
+def _let_replicas_poll(
+    s: Scenario, seconds: float, until: Callable[[], bool] = lambda: False
+) -> None:
+    """Wait for about `MAX_POLLS` steps, however short a learner's sleep is, or else `seconds`."""
+    last_step = s.cluster.loop.steps_taken + MAX_POLLS
+    start = s.now
+    while s.cluster.loop.steps_taken < last_step and s.now < start + seconds and not until():
+        s.wait(0.1 + (s.now - start) / 4)
+
+
+def _outlast_patience(s: Scenario) -> None:
+    """Let a week pass at no cost, and then let a waiting replica try very often."""
+    for city in CITIES:
+        s.cluster.pause(city)
+    _let_replicas_poll(s, WEEK)  # They do poll if shrinking omits the pauses.
+    for city in CITIES:
+        s.cluster.resume(city)
+    _let_replicas_poll(s, POLLING_TIME)
+
+
+def _release_messages(s: Scenario) -> None:
+    """Deliver all messages that were held, at once and in order, and wait for the replies."""
+
+    def is_answered() -> bool:
+        return all(operation.outcome != "pending" for operation in operations)
+
+    operations = s.cluster.history
+    s.cluster.link("paris", "tokyo", latency=None)
+    for message in s.in_flight(where=lambda sent: {sent.sender, sent.receiver} == set(CITIES)):
+        s.deliver(message)
+    s.wait_until(is_answered, REPLY_TIME, may_time_out="a replica may sleep for longer")
+    _let_replicas_poll(s, WEEK, until=is_answered)
+
+
 def sessions(s: Scenario) -> None:
-    latency = s.draw(latency=(LONG_DELAY, None, None, None, 0.3, 1.0, 3.0, 1.0))
+    latency = s.draw(latency=(HELD, None, None, None, 0.3, 1.0, 3.0, 1.0))
     if latency is None:
         hop(s)
+    elif latency == HELD:
+        held_notes(s)
     else:
         travel(s, latency)
 
@@ -77,6 +122,34 @@ def travel(s: Scenario, latency: float) -> None:
     timeout = latency + MAX_REPLICATION_DELAY
     phones = s.spawn(*map(phone, FRIENDS))
     s.join(phones, 20 * timeout, may_time_out="a rule reports that")
+
+
+def held_notes(s: Scenario) -> None:
+    """Ann writes a key twice in an instant. Her second note is held, and so is Bob's after it.
+
+    Ann waits for her note in the other city, and in the end a crowd that has read it waits too.
+    """
+    home, away = s.others()
+    key = s.random.choice(KEYS)
+    old_dish, anns_dish, bobs_dish = s.random.sample(DISHES, 3)
+    s.cluster.client("Ann")
+    s.cluster.link("Ann", latency=INSTANT)
+    s.call("Ann", home, "Write", key=key, value=old_dish)
+    s.cluster.link(home, away, one_way=True, latency=HELD)
+    write = s.call("Ann", home, "Write", key=key, value=anns_dish)
+    since = getattr(write.reply, "time", 0.0)
+    s.invoke("Ann", away, "Read", key=key, since=since, timeout=HELD)
+    s.wait(REPLY_TIME)
+    _outlast_patience(s)
+
+    crowd = [f"c{number + 1}" for number in range(CROWD)]
+    for client in crowd:
+        s.invoke(client, home, "Read", key=key, since=0.0)
+    s.wait(REPLY_TIME + INSTANT)
+    for client in crowd:
+        s.invoke(client, away, "Read", key=key, since=since, timeout=HELD)
+    s.call("Bob", home, "Write", key=key, value=bobs_dish)
+    _release_messages(s)
 
 
 def hop(s: Scenario) -> None:
@@ -256,11 +329,12 @@ def concurrent_writes(s: Scenario) -> None:
 
 def many_writes(s: Scenario) -> None:
     """Write each key a few times in quick succession, over a link that reorders the notes."""
-    longest_delay = s.random.choice([1.0, MAX_REPLICATION_DELAY, 10 * LONG_DELAY])
+    longest_delay = s.random.choice([1.0, MAX_REPLICATION_DELAY, WEEK])
+    s.cluster.link(latency=0.01)  # The writes reach the cities with the same pauses between them.
     s.cluster.link("paris", "tokyo", latency=(0.01, longest_delay))
     for key in s.random.sample(KEYS, len(KEYS)):
-        dishes = s.random.sample(DISHES, 3)  # so few that a dish is often written twice
-        pause = s.random.choice([0.0, 0.02, longest_delay / 5])
+        dishes = ["", *s.random.sample(DISHES, 3)]  # so few that a dish is often written twice
+        pause = s.random.choice([INSTANT, 0.02, longest_delay / 5])
         for dish in s.random.choices(dishes, k=s.random.randint(2, 6)):
             s.invoke(s.idle_client(), s.random.choice(CITIES), "Write", key=key, value=dish)
             s.wait(pause)
@@ -268,8 +342,12 @@ def many_writes(s: Scenario) -> None:
 
 
 def values_of(past: Past, key: str) -> list[Any]:
-    """Return the value at each replica."""
-    return [(past.state[city]["notes"] or {}).get(key, "nothing") for city in CITIES]
+    """Return the value at each replica, in words."""
+    return [_in_words((past.state[city]["notes"] or {}).get(key, "nothing")) for city in CITIES]
+
+
+def _in_words(value: Any) -> Any:
+    return "an empty note" if value == "" else value
 
 
 convergence = Rule(
@@ -281,7 +359,7 @@ convergence = Rule(
 def _find_divergence(past: Past) -> Violation | None:
     last_values = {write["key"]: write["value"] for write in past.received(kind="Write")}
     for key, last_value in last_values.items():
-        if violation := _compare_replicas(past, key, last_value):
+        if violation := _compare_replicas(past, key, _in_words(last_value)):
             return violation
     return None
 
@@ -308,6 +386,11 @@ def _compare_replicas(past: Past, key: str, last_value: str) -> Violation | None
             diagnosis="older-wins",
             evidence=evidence,
         )
+    for city in CITIES:
+        if key not in (past.state[city]["times"] or {}):
+            text = f"{city.title()} has {last_value} for {key}, but `times` lacks the timestamp"
+            hint = "Reads use both `notes` and `times`. `City.keep` stores a note in both"
+            return Violation(text, [city], hint, "no-time", evidence=evidence)
     return None
 
 
@@ -330,11 +413,37 @@ def keep_reading(
         yield rng.uniform(0, max_pause)
 
 
+def held_write(s: Scenario, sender: str) -> None:
+    """The messages of one city are held during a write, while both cities receive reads."""
+
+    def read(reader: str, city: str) -> None:
+        s.invoke(reader, city, "Read", key=key, timeout=HELD)
+        s.wait(0.1)
+
+    key = s.random.choice(KEYS)
+    old_dish, new_dish = s.random.sample(DISHES, 2)
+    s.call("Ann", "paris", "Write", key=key, value=old_dish, timeout=MAX_REPLICATION_DELAY)
+    s.cluster.link(sender, *s.others(sender), one_way=True, latency=HELD)
+    s.invoke("Ann", "paris", "Write", key=key, value=new_dish, timeout=HELD)
+    s.wait(REPLY_TIME)
+    read("Bob", "tokyo")
+    read("Cho", "paris")
+    _outlast_patience(s)
+    for _ in range(CROWD):
+        s.invoke(s.idle_client(), "paris", "Read", key=key, timeout=HELD)
+    read("Dan", "paris")
+    read("Eva", "tokyo")
+    _release_messages(s)
+
+
 def reads_during_writes(s: Scenario) -> None:
     """Ann writes, while Bob keeps reading in Tokyo, and Cho in Paris.
 
     In the story she writes two dinners. Later runs have other keys, more writes, and more readers.
     """
+    if sender := s.draw(held_sender=HELD_SENDERS):
+        held_write(s, sender)
+        return
     latency, is_story = s.draw(latency=LINK_LATENCIES, is_story=(True, False, False))
     s.cluster.link("paris", "tokyo", latency=(latency, 2 * latency))
     cities = {"Bob": "tokyo", "Cho": "paris"}
@@ -343,7 +452,8 @@ def reads_during_writes(s: Scenario) -> None:
     if not is_story:
         cities |= {"Fay": "paris", "Gus": "tokyo"}
         keys = s.random.sample(KEYS, s.random.randint(1, 2))
-        dishes = s.random.sample(DISHES, s.random.randint(3, 6) if latency < 5 else 2)
+        dishes = s.random.sample(DISHES, s.random.randint(2, 5) if latency < 5 else 1)
+        dishes.insert(s.random.randint(0, len(dishes)), "")
     # Enough for a design with three round trips, whose reads poll slowly.
     timeout = 12 * latency + 2 * REPLY_TIME
     readers = s.spawn(
@@ -486,7 +596,7 @@ STEPS = (
             steps=MAX_STEPS,
         ),
         report_write_latency,
-        seeds=range(3 * len(LINK_LATENCIES)),
+        seeds=range(len(HELD_SENDERS)),
         shrinking=0,
     ),
 )
