@@ -212,6 +212,57 @@ class QuorumPhone(Phone):
         gate = await self.call(server, Read(), timeout=None)
         self.gates.append(gate)
 """
+GIVES_UP = """
+class QuorumPhone(QuorumPhone):
+    async def newest(self):
+        return await asyncio.wait_for(super().newest(), 3600)
+"""
+REUSES_A_RECENT_READ = """
+class QuorumPhone(QuorumPhone):
+    read_at = -1
+
+    async def newest(self):
+        if self.now > self.read_at + 0.5:
+            self.recent = await super().newest()
+            self.read_at = self.now
+        return self.recent
+"""
+JOINS_A_READ = """
+class QuorumPhone(QuorumPhone):
+    _read = None
+
+    async def newest(self):
+        if self._read is None or self._read.done():
+            self._read = asyncio.create_task(super().newest())
+        return await self._read
+"""
+SHARES_ITS_GATE = """
+class LinearizablePhone(QuorumPhone):
+    async def newest(self):
+        self.found = await super().newest()
+        await self.ask(3, self.found)
+        return self.found
+"""
+WRITES_BACK_TO_ITS_QUORUM = """
+class LinearizablePhone(QuorumPhone):
+    async def read_from(self, server):
+        return server, await self.call(server, Read(), timeout=None)
+
+    async def newest(self):
+        reads = asyncio.as_completed([self.read_from(server) for server in SERVERS])
+        gates = dict([await next(reads) for _ in range(3)])
+        gate = max(gates.values(), key=lambda gate: gate.version)
+        await asyncio.gather(*[self.call(server, gate, timeout=None) for server in gates])
+        return gate
+"""
+POLLS_FOR_REPLIES = """
+class QuorumPhone(Phone):
+    async def newest(self):
+        calls = [asyncio.create_task(self.call(id, Read(), timeout=None)) for id in SERVERS]
+        while sum(call.done() for call in calls) < 3:
+            await self.sleep(0.01)
+        return max((call.result() for call in calls if call.done()), key=lambda gate: gate.version)
+"""
 
 
 @pytest.mark.usefixtures("slow")
@@ -224,6 +275,12 @@ class QuorumPhone(Phone):
         ("write back", COMPARES_NUMBERS, "which is older"),
         in_audit("write back", NOTES_A_WRITE_BACK_TOO_EARLY, "which is older"),
         in_audit("ask enough", SHARES_ITS_REPLIES, "which is older"),
+        in_audit("ask enough", GIVES_UP, "TimeoutError"),
+        in_audit("ask enough", REUSES_A_RECENT_READ, "which is older"),
+        in_audit("ask enough", JOINS_A_READ, "then Eve's phone shows"),
+        in_audit("write back", STOPS_WAITING.replace("=5", "=3600"), "Eve's phone has shown"),
+        in_audit("write back", SHARES_ITS_GATE, "then Bob's phone shows"),
+        in_audit("write back", WRITES_BACK_TO_ITS_QUORUM, "does not reply"),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )
@@ -236,6 +293,7 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     ("step", "code"),
     [
         in_audit("write back", READS_UNTIL_ALL_AGREE),
+        in_audit("ask enough", POLLS_FOR_REPLIES),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

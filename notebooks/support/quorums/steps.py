@@ -25,6 +25,7 @@ from labkit.authoring import (
     describe_call,
     describe_step,
 )
+from labkit.client import Operation
 
 from .challenges import describe_reads
 
@@ -40,9 +41,10 @@ SLOW_LATENCY = 1.0  # seconds that a message takes on a slow link
 SLOWEST_LATENCY = 1.3  # more than on any link over which a later cell lets a `QuorumPhone` read
 FAR_LATENCY = 30.0  # Eve's links, which outlast every timeout with which a phone is quick enough
 EVES_TIMEOUT = 20 * FAR_LATENCY
-HELD = 1e6  # seconds: a write with this latency does not arrive during the run
-GATES = (7, 12, 40, 53)  # so few that a flight often returns to an earlier gate
-ROUNDS = 12  # of writes and reads on a busy day, of which a third follow the crashes
+WEEK = 7 * 24 * 3600.0  # seconds: it outlasts the timeout of any phone that stops waiting
+HELD = 100 * WEEK  # a write with this latency does not arrive during the run
+GATES = (0, 12, 40, 53)  # so few that a flight often returns to an earlier gate
+ROUNDS = 9  # of writes and reads on a busy day, of which a third follow the crashes
 BUSY_DAYS = (False,) * 5 + (True,) * 6  # whether each seed has a busy day instead of the story
 
 
@@ -74,13 +76,13 @@ def _set_slow_links(
         )
 
 
-def _crash_two(s: Scenario) -> None:
-    s.crash(*s.draw(victims=list(combinations(SERVERS, 2))))
+def _draw_victims(s: Scenario) -> tuple[str, str]:
+    return s.draw(victims=list(combinations(SERVERS, 2)))
 
 
 def _crash_two_servers(s: Scenario) -> None:
     """Crash two servers, and then write and read once more."""
-    _crash_two(s)
+    s.crash(*_draw_victims(s))
     version = CHANGES + 4
     ask(s, "Dora", "Gate", version=version, number=_gate_number(version))
     ask(s, "Bob", "Read")
@@ -103,16 +105,35 @@ def _announce(s: Scenario, gate: dict[str, Any]) -> list[str]:
     return updated_servers
 
 
+def _stall_read(s: Scenario, after: float) -> None:
+    """Eve reads. After some seconds, her phone's messages are held up for a week.
+
+    The phone is paused meanwhile, so that the week costs nothing even if the phone polls.
+    """
+    phone = _phone_of("Eve")
+    read = s.invoke("Eve", phone, "Read", timeout=2 * WEEK)
+    if s.wait_until(lambda: read.completed, after, may_time_out="a quorum is far away"):
+        return
+    for message in s.in_flight(where=lambda sent: phone in (sent.sender, sent.receiver)):
+        s.delay(message, WEEK)
+    s.cluster.pause(phone)
+    s.wait(WEEK)
+    s.cluster.resume(phone)
+    s.wait_until(
+        lambda: read.completed, EVES_TIMEOUT, expecting="Eve's phone replies", waiting=["Eve"]
+    )
+
+
 def _read_from_afar(s: Scenario, gates: Iterator[dict[str, Any]], has_flat_battery: bool) -> None:
     """Make Eve's phone wait very long for its quorums."""
     _set_slow_links(s, "Eve", _announce(s, next(gates)), FAR_LATENCY)
-    ask(s, "Eve", "Read")
+    _stall_read(s, after=0.5 * FAR_LATENCY)  # during the query
     if has_flat_battery:
         updated_server, *others = s.others(among=SERVERS)
         ask(s, "Dora", "Gate", to=updated_server, **next(gates))
         _set_slow_links(s, "Eve", others, FAR_LATENCY)
         _set_slow_links(s, "Bob", [updated_server])
-        ask(s, "Eve", "Read")
+        _stall_read(s, after=2.5 * FAR_LATENCY)  # during the write-back
         ask(s, "Bob", "Read")
     s.wait(2 * FAR_LATENCY)
 
@@ -134,8 +155,59 @@ def _share_a_phone(s: Scenario, gate: dict[str, Any], has_flat_battery: bool) ->
     reason = "a rule reports that"
     s.wait_until(lambda: any(read.completed for read in reads), EVES_TIMEOUT, may_time_out=reason)
     ask(s, "Bob", "Read")
-    s.wait_until(lambda: all(read.completed for read in reads), EVES_TIMEOUT, may_time_out=reason)
+    _await_reads(s, *reads)
     s.wait(2 * SLOW_LATENCY)  # so that no late reply arrives during the next read
+
+
+def _await_reads(s: Scenario, *reads: Operation) -> None:
+    s.wait_until(
+        lambda: all(read.completed for read in reads),
+        EVES_TIMEOUT,
+        may_time_out="a rule reports that",
+    )
+
+
+def _announce_between_reads(s: Scenario, gates: Iterator[dict[str, Any]]) -> None:
+    """Dora announces a gate just after Ann's read, and another during one. Then Eve reads."""
+    _set_slow_links(s, "Ann", [])
+    ask(s, "Ann", "Read")
+    _announce(s, next(gates))
+    ask(s, "Eve", "Read")
+
+    for server in SERVERS:
+        s.cluster.link(server, PHONES["Ann"], one_way=True, latency=SLOW_LATENCY)
+    read = s.invoke("Ann", PHONES["Ann"], "Read", timeout=REPLY_TIMEOUT)
+    s.wait(0.1)  # The servers' replies are on their way.
+    _announce(s, next(gates))
+    ask(s, "Eve", "Read")
+    _await_reads(s, read)
+    s.wait(2 * SLOW_LATENCY)  # so that no late reply arrives during the next read
+
+
+def _write_between_reads(s: Scenario, gates: Iterator[dict[str, Any]]) -> None:
+    """While Ann's phone is writing back, it finds a newer gate for Eve. Bob follows Ann."""
+    updated_server, *others = s.others(among=SERVERS)
+    _set_slow_links(s, "Ann", others)
+    _set_slow_links(s, "Bob", [updated_server])
+    reads = []
+    for client in ("Ann", "Eve"):
+        ask(s, "Dora", "Gate", to=updated_server, **next(gates))
+        reads.append(s.invoke(client, _phone_of(client), "Read", timeout=_timeout_of(client)))
+        s.wait(1.5 * SLOW_LATENCY)
+    _await_reads(s, reads[0])
+    ask(s, "Bob", "Read")
+    _await_reads(s, *reads)
+    s.wait(2 * SLOW_LATENCY)  # so that no late reply arrives during the next read
+
+
+def _crash_during_read(s: Scenario) -> None:
+    """The first two servers that reply to Ann's phone crash before it has a third reply."""
+    victims = _draw_victims(s)
+    _set_slow_links(s, "Ann", s.others(*victims, among=SERVERS))
+    read = s.invoke("Ann", PHONES["Ann"], "Read", timeout=REPLY_TIMEOUT)
+    s.wait(0.5 * SLOW_LATENCY)
+    s.crash(*victims)
+    _await_reads(s, read)
 
 
 def busy_day(s: Scenario, *, has_flat_battery: bool) -> None:
@@ -148,8 +220,12 @@ def busy_day(s: Scenario, *, has_flat_battery: bool) -> None:
     for number in range(ROUNDS):
         if number == 2 * ROUNDS // 3:
             _share_a_phone(s, next(gates), has_flat_battery)
+            _announce_between_reads(s, gates)
+            if has_flat_battery:
+                _write_between_reads(s, gates)
             _read_from_afar(s, gates, has_flat_battery)
-            _crash_two(s)
+            _announce(s, next(gates))
+            _crash_during_read(s)
         for gate in islice(gates, s.random.randint(1, 3)):
             if has_flat_battery and s.random.random() < 0.7:
                 for server in s.random.sample(s.running("Server"), s.random.randint(1, 2)):
@@ -237,6 +313,9 @@ def _await_reply(past: Past, call: Call) -> None:
     def no_reply() -> Violation | None:
         # Shrinking may leave a link so slow that no phone could reply in time.
         delays = [(sent.due or 0.0) - sent.time for sent in past.sent(call.node, since=call.time)]
+        # After a pause, the scenario itself waits for the reply.
+        if any(fault.kind == "pause" and fault.time >= call.time for fault in past.faults):
+            return None
         if call.reply or max(delays, default=0.0) > _timeout_of(call.client) / 5:
             return None
         text = f"{call.client}'s phone does not reply"
@@ -286,26 +365,37 @@ def _answers_heard(past: Past, call: Call) -> dict[Step, int]:
     """Return the servers' replies that a phone had when it stopped waiting, with their versions."""
     answers = {}  # by server
     for step in past.steps(call.node, since=call.time):
-        if step.message is not None and step.message.sender in SERVERS:
-            answers[step.message.sender] = step, step.message["version"]
+        reply = step.message
+        if reply and reply.sender in SERVERS and (reply.request or reply).time >= call.time:
+            answers[reply.sender] = step, reply["version"]
         if answers and step.sent:  # the phone replies, or starts to write back
             break
     return dict(answers.values())
 
 
 @never_goes_back.on_reply()
+def _note_newest_gate(past: Past, call: Call) -> None:
+    """Remember the newest gate that any client has been told, and who that client was."""
+    if call.reply is None or call.node in SERVERS or call.client == "Cho":
+        return  # What Cho's phone shows binds nobody.
+    newest = past.memory.get("newest")
+    if newest is None or call.reply["version"] > newest[1]["version"]:
+        past.memory["newest"] = call.client, call.reply
+
+
+@never_goes_back.on_request("Read")
+def _note_start_of_read(past: Past, read: Call) -> None:
+    """A read is bound only by what was told before it began."""
+    past.memory[read.seq] = past.memory.get("newest")
+
+
+@never_goes_back.on_reply("Read")
 def _find_stale_read(past: Past, call: Call) -> Violation | None:
-    if call.reply is None or call.node in SERVERS:
+    if call.reply is None or past.memory[call.seq] is None:
         return None
-    # past.memory holds the newest gate that any client has been told, and who that client was.
-    witness, newest_gate = past.memory.get("newest", (call.client, call.reply))
+    witness, newest_gate = past.memory[call.seq]
     if call.reply["version"] >= newest_gate["version"]:
-        is_newer = not past.memory or call.reply["version"] > newest_gate["version"]
-        if is_newer and call.client != "Cho":  # What her phone shows binds nobody.
-            past.memory["newest"] = call.client, call.reply
         return None
-    if call.kind != "Read":
-        return None  # The reply to Dora only confirms her write.
     news = "Dora has announced" if witness == "Dora" else f"{witness}'s phone has shown"
     text = (
         f"{news} gate {newest_gate['number']}, and then {call.client}'s phone shows gate "
@@ -326,6 +416,11 @@ def _find_stale_read(past: Past, call: Call) -> Violation | None:
         )
         return Violation(
             text, [call.client, witness], hint=hint, diagnosis="not-newest", evidence=evidence
+        )
+    if not heard_versions:
+        hint = "Each read needs replies of its own. An earlier read's replies may be out of date"
+        return Violation(
+            text, [call.client, witness], hint=hint, diagnosis="old-replies", evidence=evidence
         )
     if len(heard_versions) < 3:
         hint = (
