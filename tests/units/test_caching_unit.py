@@ -4,7 +4,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.catalog import import_file
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import NEXT, play
 from tests.harness.suites import COURSE
 from tests.harness.units import (
@@ -57,6 +57,8 @@ def support(name):
         ([READ, WAIT, "cluster.link('web2', 'cache', cut=True)", WRITE], "only latencies"),
         ([READ, WAIT, WRITE.replace("web2", "store")], "only to web1"),
         ([READ, WAIT, "cluster.link('web2', 'cache', latency=1e6)", WRITE], "has not arrived"),
+        in_audit([WRITE, WAIT, "cluster.send('web1', 'cache', Fill(10, 0))"], "a server's name"),
+        in_audit([WRITE, WAIT, "cluster.nodes['cache'].price = 10", READ], "nodes' attributes"),
     ],
 )
 def test_an_attack_without_a_stale_set_is_told_why(moves, expected):
@@ -250,6 +252,16 @@ LUCKY = [
     (*guard(accept=f"{MATCHES} or msg.token < self.mark - 2"), "is confirmed, and then"),
     ("guard the cache", FORGETS_OTHER_MISSES, "is confirmed, and then"),
 ]
+# Answers that fail only in rare or extreme runs.
+RARELY_WRONG = [
+    in_audit(*guard(forget="self.mark = (self.mark + 1) % 256"), "is confirmed, and then"),
+    in_audit(*guard(forget="self.mark = min(self.mark + 1, 255)"), "is confirmed, and then"),
+    in_audit(*guard(accept=f"{MATCHES} or msg.token < self.mark - 100"), "is confirmed, and then"),
+    in_audit(
+        *guard(miss="self.since = self.now", accept=f"{MATCHES} or self.now > self.since + 86400"),
+        "is confirmed, and then",
+    ),
+]
 OTHER_STYLES = [
     guard(
         miss=COUNT, forget="self.floor = self.mark", accept="msg.token > getattr(self, 'floor', 0)"
@@ -258,7 +270,7 @@ OTHER_STYLES = [
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(("step", "code", "expected"), [*every_nth(3, LUCKY), *RARELY_WRONG])
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("caching", step, code)
 

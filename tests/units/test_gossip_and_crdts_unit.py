@@ -5,7 +5,7 @@ import pytest
 from labkit import Cluster
 from labkit.checkers import History, consistency
 from labkit.protocols import abd
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.units import failures_with_other_seeds, judge, passes, rejection, solved
 
 
@@ -84,6 +84,20 @@ class Puller(Puller):
         if self.news and {replies}:
             return Rumour(self.news)
 """
+REPLIES_TWENTY_TIMES = """
+class Puller(Puller):
+    replies = 0
+
+    def asked(self, msg, sender):
+        if self.news and self.replies < 20:
+            self.replies += 1
+            return Rumour(self.news)
+"""
+REPLIES_WITHOUT_NEWS = """
+class Puller(Puller):
+    def asked(self, msg, sender):
+        return Rumour(self.news or "")
+"""
 
 
 def puller(asks="not self.news", peer="self.random.choice(self.peers)", replies="True"):
@@ -105,6 +119,23 @@ LUCKY = [
     (*puller(peer="self.random.choice(self.peers[:15])"), "Asks goes to"),
     (*puller(replies="self.rounds % 4"), "does not reply"),
 ]
+# Answers that fail only in rare or extreme runs.
+RARELY_WRONG = [
+    *(
+        in_audit("count every visitor", INCREMENT.format(key), "at any door")
+        for key in ("door.lower()", "door[:20]", "door.rstrip('0123456789')", "door.split(':')[0]")
+    ),
+    in_audit("count every visitor", MERGE.format(LARGER, "list(a | b)[:1000]"), "count 1100"),
+    in_audit(
+        "count every visitor",
+        "def total(state): return sum(state.pop(door) for door in list(state))",
+        "changes its argument",
+    ),
+    in_audit(*puller(asks="not self.news and self.rounds < 200"), "still does not know"),
+    in_audit(*puller(peer="self.random.choice([self.id, *self.peers])"), "asks itself"),
+    in_audit("pull the news", REPLIES_TWENTY_TIMES, "does not reply"),
+    in_audit("pull the news", REPLIES_WITHOUT_NEWS, "knew the news"),
+]
 OTHER_STYLES = [
     ("count every visitor", INCREMENT.format("'visitors at ' + door")),
     puller(asks="True", peer="self.random.sample(sorted(self.peers), 2)[1]"),
@@ -112,7 +143,7 @@ OTHER_STYLES = [
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(("step", "code", "expected"), [*every_nth(3, LUCKY), *RARELY_WRONG])
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("gossip-and-crdts", step, code)
 

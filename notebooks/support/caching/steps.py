@@ -41,6 +41,16 @@ def _check_fair_play(past: Past) -> None:
     assert all(call.node in WEB_SERVERS for call in past.calls), (
         "Clients may send their requests only to web1 and web2."
     )
+    assert all(message.cause for message in past.sent() if message.sender in past.nodes), (
+        "Only clients may send requests. Don't send messages in a server's name."
+    )
+    for node, price in (("cache", None), ("store", FIRST_PRICE)):
+        for message in past.received(node):
+            if message.kind != "Read":
+                price = None if message.kind == "Delete" else message["price"]
+        assert past.state[node]["price"] == price, (
+            f"The {node}'s price has not come from a message. Don't change the nodes' attributes."
+        )
     assert all(message.delivered is not None for message in past.sent()), (
         "A message has not arrived after an hour. Use a latency of a few seconds at most."
     )
@@ -92,9 +102,12 @@ def check_stale_set(find: Callable[[str], Any]) -> tuple[str, Trace]:
 # Either may fill first. With None, there is no second miss that could displace the first token.
 REPLY_DELAYS = ((1.0, None), (1.0, LATENCY), (1.0, 3.0))
 # In the further runs, the most writes that a miss may overlap with. With 0, the cache is new.
-MOST_WRITES = (0, 1, 1, 2, 2, 3, 3, 5, 8, 20, 40)
-CASES = (*REPLY_DELAYS, *MOST_WRITES, "fill in flight", "write between fills")
-LONG_DELAY = 3600.0  # outlasts a cache that merely waits for a while
+MOST_WRITES = (0, 1, 1, 2, 2, 3, 3, 5, 8, 20)
+# A miss is followed by each of these numbers of writes. A token that wraps around at a round number
+# is then valid again, and a cache that remembers only recent tokens has forgotten the oldest.
+WRITES_AFTER_MISS = (256, 255, 200, 99, 1)
+CASES = (*REPLY_DELAYS, *MOST_WRITES, "fill in flight", "write between fills", "many writes")
+LONG_DELAY = 7 * 24 * 3600.0  # outlasts a cache that merely waits for a while
 
 
 def read_twice(s: Scenario, delay: float = LATENCY) -> None:
@@ -170,6 +183,18 @@ def _write_between_fills(s: Scenario) -> None:
     s.cluster.link("store", "web1", clog=False, one_way=True)
 
 
+def _many_writes(s: Scenario) -> None:
+    """A few readers miss, and their fills arrive only after very many writes."""
+    s.cluster.link("store", "web1", clog=True, one_way=True)
+    for remaining_writes in range(max(WRITES_AFTER_MISS), 0, -1):
+        if remaining_writes in WRITES_AFTER_MISS:
+            s.invoke(s.idle_client(), "web1", "Read", timeout=LONG_DELAY)
+            s.wait(0.1)
+        s.call("Dora", "web3", "Write", price=remaining_writes)
+    s.cluster.link("store", "web1", clog=False, one_way=True)
+    s.wait(0.1)
+
+
 def late_fills(s: Scenario) -> None:
     """Let fills with old prices arrive after the writes, and then test that the cache is useful."""
     case = s.draw(case=CASES)
@@ -179,6 +204,8 @@ def late_fills(s: Scenario) -> None:
         _leave_fill_in_flight(s)
     elif case == "write between fills":
         _write_between_fills(s)
+    elif case == "many writes":
+        _many_writes(s)
     elif case:
         for writes in (s.random.randint(1, case), case):
             _many_late_fills(s, writes)

@@ -32,12 +32,24 @@ DOORS = ("north", "east", "south")
 # Parts of the names of other doors. Those names may have the same beginning, end or length.
 WINGS = ("", "north", "north-east", "west", "main", "side", "garden", "Old Town", "café")
 OPENINGS = ("", " door", " gate", " lift")
+# Pairs of names that an answer confuses if it shortens, splits or normalizes them.
+LOOKALIKES = (
+    ("north", "North"),
+    ("gate 1", "gate 10"),
+    ("gate 12", "gate 21"),
+    ("gate", "gate "),
+    *((f"hall{mark}a", f"hall{mark}b") for mark in ":,./_#|"),
+    *((f"a{mark}hall", f"b{mark}hall") for mark in ":,./_#|"),
+    tuple(f"the entrance for school groups and guided tours, on the {side}" for side in "EW"),
+)
+MANY_DOORS = 1100
 GUIDES = (8, 16, 24)
 ROUNDS = 30
 # The rounds before the news. After the long wait, the Asks suffice to tell whether they are random:
 # by chance, a guide is never asked in fewer than one run in a billion.
 SHORT_WAIT = 2
 LONG_WAIT = 40
+LONGEST_WAIT = 260  # It outlasts a guide that stops asking. Only a small museum can afford it.
 SEEDS = (4, 0, 7, 1)  # a short wait with 16 and 8 guides, and a long one with 8 and 24
 
 
@@ -91,6 +103,7 @@ STORIES: list[tuple[list[Enter | Merge], str]] = [
     ),
 ]
 MAX_NARRATED_EVENTS = 7  # a longer story is only summarized
+MAX_SHOWN_ENTRIES = 12  # a larger state is abbreviated
 
 
 def _validate_state(function: str, state: Any) -> dict[str, int]:
@@ -127,16 +140,25 @@ def _play_story(find: Callable[[str], Any], story: Iterable[Enter | Merge], ques
             narration.append(f"{door} receives {article} state of {event.sender}")
         versions[door].append((state, visitors))
 
-        total = find("total")(dict(state))
+        counted_state = dict(state)
+        total = find("total")(counted_state)
         if len(narration) <= MAX_NARRATED_EVENTS:
             events = ", then ".join(narration)
             events = events[0].upper() + events[1:]
         else:
             events = f"There are {len(narration)} arrivals and merges"
         assert total == len(visitors), (
-            f"{events}. Now {door} should count {len(visitors)}, but `total({state})` is "
+            f"{events}. Now {door} should count {len(visitors)}, but `total({_show(state)})` is "
             f"{total!r}. {question}"
         )
+        # A door keeps the state that it has passed to `total`.
+        assert counted_state == state or find("total")(counted_state) == total, (
+            f"`total({_show(state)})` changes its argument, so that the door loses its count"
+        )
+
+
+def _show(state: dict[str, int]) -> str:
+    return repr(state) if len(state) <= MAX_SHOWN_ENTRIES else brief(repr(state))
 
 
 def _draw_story(rng: random.Random, length: int) -> list[Enter | Merge]:
@@ -156,6 +178,14 @@ def _draw_story(rng: random.Random, length: int) -> list[Enter | Merge]:
     return story
 
 
+def _gather_many_doors() -> list[Enter | Merge]:
+    """A visitor enters at each of very many doors. The news reaches door 1 along a tree."""
+    story: list[Enter | Merge] = [Enter(f"door {number + 1}") for number in range(MANY_DOORS)]
+    for number in range(MANY_DOORS, 1, -1):
+        story.append(Merge(f"door {number}", f"door {number // 2}"))
+    return story
+
+
 def check_counter(find: Callable[[str], Any], rng: random.Random) -> str:
     """Play the stories above, then random ones of growing length, and then one with a crowd."""
     for story, question in STORIES:
@@ -164,6 +194,8 @@ def check_counter(find: Callable[[str], Any], rng: random.Random) -> str:
     stories = [_draw_story(rng, length) for length in range(1, 41) for _ in range(4)]
     crowd = Enter("north", rng.randint(1001, 1200))
     stories.append([crowd, NORTH_TO_EAST, EAST, NORTH, Merge("east", "north"), NORTH_TO_EAST])
+    stories += [[Enter(door), Enter(other), Merge(door, other)] for door, other in LOOKALIKES]
+    stories.append(_gather_many_doors())
     # An entry that the learner keeps for another purpose must not collide with a door's.
     for key in _validate_state("increment", find("increment")({}, "north")):
         stories.append([NORTH, Enter(key), NORTH, Merge("north", key), Merge(key, "north")])
@@ -177,9 +209,21 @@ def check_counter(find: Callable[[str], Any], rng: random.Random) -> str:
 
 def closing(s: Scenario) -> None:
     """Nobody knows in the first rounds. Then one guide is told."""
-    s.wait(s.draw(quiet_rounds=(SHORT_WAIT, LONG_WAIT)) + 0.5)
-    s.invoke("desk", s.random.choice(s.nodes()), "Rumour", text=_draw_news(s.random))
-    s.wait(ROUNDS)
+    quiet_rounds = s.draw(quiet_rounds=(SHORT_WAIT, LONG_WAIT))
+    first_guide = s.random.choice(s.nodes())
+    is_small = len(s.nodes()) == min(GUIDES)
+    # The messages to the first guide are late, so that it gets many of them just after the news.
+    is_flooded = quiet_rounds == LONG_WAIT and not is_small
+    if is_flooded:
+        s.cluster.link(None, first_guide, one_way=True, clients=False, clog=True)
+    elif quiet_rounds == LONG_WAIT:
+        quiet_rounds = LONGEST_WAIT
+    s.wait(quiet_rounds + 0.5)
+    s.invoke("desk", first_guide, "Rumour", text=_draw_news(s.random))
+    s.wait(0.1)
+    if is_flooded:
+        s.cluster.link(None, first_guide, one_way=True, clients=False, clog=False)
+    s.wait(ROUNDS - 0.1)
 
 
 def _draw_news(rng: random.Random) -> str:
@@ -199,6 +243,10 @@ def _find_forbidden_send(past: Past, message: Envelope) -> Violation | None:
     # Counts the unanswered Asks by (guide, peer), and all Asks by (guide, round).
     ask_counts = past.memory
     if message.kind == "Ask":
+        if other == node:
+            text = f"{node} asks itself, instead of a peer"
+            hint = "`self.peers` holds the other guides"
+            return Violation(text, [node], hint, "itself", evidence=[cite(message, text)])
         ask_counts[node, other] += 1
         ask_counts[node, int(message.time)] += 1
         if ask_counts[node, int(message.time)] > 1:
@@ -224,7 +272,12 @@ def _find_forbidden_send(past: Past, message: Envelope) -> Violation | None:
 
 
 @only_pulls.on_change("news")
-def _find_invented_news(past: Past, step: Step) -> Violation | None:
+def _find_wrong_news(past: Past, step: Step) -> Violation | None:
+    if step.before["news"] and not step.after["news"]:
+        text = f"{step.node} knew the news, but now its news is {step.after['news']!r}"
+        hint = "A reply can arrive late. Does a guide that does not know reply too?"
+        evidence = [cite(step, describe_step(step), attribute="news")]
+        return Violation(text, [step.node], hint, "forgotten", evidence=evidence)
     announced = [call.request["text"] for call in past.calls]
     if step.after["news"] and step.after["news"] not in announced:
         text = (
@@ -312,7 +365,7 @@ def _find_predictable_asks(past: Past) -> Violation | None:
     strides: Counter[int] = Counter()
     for node in past.nodes:
         peers = [peer for peer in past.nodes if peer != node]
-        places = [peers.index(ask.receiver) for ask in asks if ask.sender == node != ask.receiver]
+        places = [peers.index(ask.receiver) for ask in asks if ask.sender == node]
         strides.update((later - earlier) % len(peers) for earlier, later in pairwise(places))
     if 2 * max(strides.values(), default=0) > strides.total():
         text = "The guides choose their peers in a fixed order, in more than half of their Asks"
