@@ -6,7 +6,7 @@ from labkit import Cluster
 from labkit.authoring import Attempt
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety, leader_of
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.challenges import find_challenge, finder
 from tests.harness.suites import COURSE
 from tests.harness.units import failures_with_other_seeds, judge, passes, rejection, rematch
@@ -139,6 +139,12 @@ class Voter(Candidate):
         if len(self.votes) >= 3:
             self.role = "leader"
 """
+IGNORES_LATE_VOTES = """
+class Voter(Voter):
+    def agreed(self, msg, sender):
+        if self.now < 100:
+            super().agreed(msg, sender)
+"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     ("one vote each", VOTER.format("not self.voted_for or 0 < self.since < self.now - 5"), "both"),
@@ -146,13 +152,20 @@ LUCKY = [
     ("one vote each", VOTER.format("not self.voted_for and sender != 'n4'"), "vote"),
     ("one vote each", YIELDS_TO_A_LOWER_ID, "voted for both"),
 ]
+# Answers that fail only in rare or extreme runs.
+RARELY_WRONG = [
+    in_audit(
+        "one vote each", VOTER.format("not self.voted_for or self.now > self.since + 3600"), "both"
+    ),
+    in_audit("one vote each", IGNORES_LATE_VOTES, "did not become leader"),
+]
 OTHER_STYLES = [
     ("one vote each", VOTER.format("self.voted_for in (None, sender)")),
 ]
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(("step", "code", "expected"), [*every_nth(3, LUCKY), *RARELY_WRONG])
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("raft-election", step, code)
 

@@ -5,7 +5,7 @@ import pytest
 from labkit import Cluster
 from labkit.catalog import import_file
 from labkit.protocols.raft.nodes.log import AppendEntries, Entry, RaftLog
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.plays import NEXT, play
 from tests.harness.suites import COURSE
 from tests.harness.units import failures_with_other_seeds, judge, passes, rejection, rematch
@@ -153,6 +153,9 @@ def votes_if(condition):
 
 
 HOLDERS = "sum(entry in log for log in self.copies.values())"
+TRIES_A_THOUSAND_TIMES = f"""for _ in range(1000):
+            if {HOLDERS} < 3:
+                await self.sleep(0.001)"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     (*waits(f"{HOLDERS} < 3 and self.now < began + 5"), "is saved, but"),
@@ -162,8 +165,19 @@ LUCKY = [
     (*votes_if("str(len(log)) >= str(len(self.log))"), "missing from its log"),
     (*votes_if("len(self.log) < 3 or 'Rosa' in [entry.command for entry in log]"), "leader"),
 ]
+# Answers that fail only in rare or extreme runs.
+RARELY_WRONG = [
+    in_audit(*waits(f"{HOLDERS} < 3 and self.now < began + 86400"), "is saved, but"),
+    in_audit(*waits(f"{HOLDERS} < 3 and self.role == 'leader'"), "is saved, but"),
+    in_audit(
+        *waits("sum(msg.command in str(log) for log in self.copies.values()) < 3"), "is saved"
+    ),
+    in_audit("three have it", SURE.format(TRIES_A_THOUSAND_TIMES), "is saved, but"),
+    in_audit(*votes_if("len(log) >= min(len(self.log), 20)"), "accepts a candidate"),
+    in_audit(*votes_if("0 <= len(log) - len(self.log) <= 100"), "refuses a candidate"),
+]
 OTHER_STYLES = [
-    waits("sorted([0, 0, *map(len, self.copies.values())])[-3] <= self.log.index(entry)"),
+    waits("sorted([0, 0, 0, *map(len, self.copies.values())])[-3] <= self.log.index(entry)"),
     votes_if(
         "([e.term for e in log[-1:]], len(log)) >= ([e.term for e in self.log[-1:]], len(self.log))"
     ),
@@ -172,7 +186,7 @@ OTHER_STYLES = [
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(("step", "code", "expected"), [*every_nth(3, LUCKY), *RARELY_WRONG])
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("raft-log", step, code)
 

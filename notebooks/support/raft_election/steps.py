@@ -33,7 +33,8 @@ from .challenges import describe_vote
 # The kind of each run. The calm ones come first, because their counterexamples are simpler.
 MORNINGS = ("calm",) * 40 + ("faulty",) * 30 + ("rivals",) * 35
 MAJORITY = 3  # of five
-RIVALS_LATENCIES = (0.01, 0.03, 0.5, 30.0)  # seconds; safety must not depend on them
+WEEK = 7 * 24 * 3600.0  # seconds; outlasts a vote or a candidacy that expires
+RIVALS_LATENCIES = (0.01, 0.03, 0.5, WEEK)  # seconds; safety must not depend on them
 
 
 def morning(s: Scenario) -> None:

@@ -6,6 +6,7 @@ The tasks: the commit rule, the election restriction, and Figure 8 of the paper.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import product
 from typing import Any
 
 from labkit import Node, Trace
@@ -34,18 +35,25 @@ from labkit.view.director import join_names
 
 from .animations import FIGURE_8
 from .opening import describe_rosa
-from .whole_logs import AlmostRaft, Write
+from .whole_logs import AlmostRaft, Entry, Write
 
 GUESTS = ("Tom", "Liz", "Rosa", "Joe", "Sue")
 FIRST_NAMES = ("Al", "Bea", "Cho", "Kim", "Max", "Tom", "Uma", "Zoe", "Alexandra", "Maximilian")
 # Whether a run has the story's guests and faults, or draws its own.
 IS_STORY = (True,) * 4 + (False,) * 10
+EVENINGS = ("story",) * 4 + ("busy",) * 6 + ("deposed", "no quorum")
+# Whether a run only asks a voter about logs. That reaches lengths which no run could afford.
+IS_INTERVIEW = (False,) * len(IS_STORY) + (True,)
+LOG_LENGTHS = (0, 1, 2, 3, 9, 10, 11, 99, 100, 1001, 1002)
 MAX_STATES = 8_000  # the search's budget, which starts again after each picture
 SERVERS = ("n1", "n2", "n3")
 POSSIBLE_LOGS = ("", "Rosa", "Joe", "Rosa Joe", "Joe Rosa")  # as a picture writes them
 WRITE_TIMEOUT = 0.5  # seconds
 ELECTION_TIMEOUT = 6.0  # seconds that a scenario waits for a leader
-LONG_PAUSE = 3600.0  # seconds
+LONG_PAUSE = 7 * 24 * 3600.0  # seconds; outlasts a leader that gives up after some time
+# The steps that outlast a leader that gives up after some number of tries. More would make its
+# verdict slow, because each step of a failing run is traced.
+WAITING_STEPS = 3_000
 SETTLING_SECONDS = 0.5  # a rival candidate may depose the first leader in this time
 
 
@@ -79,9 +87,37 @@ def _draw_guests(s: Scenario, count: int) -> list[str]:
 def evening(s: Scenario) -> None:
     """Ann types names while five servers are running, then three, and finally only two."""
     leader = _settled_leader(s)
-    if not s.draw(is_story=IS_STORY):
-        _busy_evening(s, leader)
-        return
+    match s.draw(kind=EVENINGS):
+        case "story":
+            _story_evening(s, leader)
+        case "busy":
+            _busy_evening(s, leader)
+        case "deposed":
+            _depose_leader(s, leader)
+        case "no quorum":
+            _keep_leader_waiting(s, leader)
+
+
+def _keep_leader_waiting(s: Scenario, leader: str) -> None:
+    """Only one follower is left, so the leader looks for a quorum again and again."""
+    s.crash(*s.others(leader)[1:])
+    write = s.invoke("ann", leader, "Write", command=GUESTS[0], timeout=LONG_PAUSE)
+    last_step = s.cluster.loop.steps_taken + WAITING_STEPS
+    while s.cluster.loop.steps_taken < last_step and write.outcome == "pending":
+        s.wait(0.1)
+
+
+def _depose_leader(s: Scenario, leader: str) -> None:
+    """The leader is cut off with one follower. While it waits, it learns of its successor."""
+    s.isolate(leader, s.others(leader)[0])
+    s.invoke("ann", leader, "Write", command=GUESTS[0], timeout=2 * ELECTION_TIMEOUT)
+    s.wait(0.1)
+    _wait_for_leader(s, leader)
+    s.cluster.heal()
+    s.wait(SETTLING_SECONDS)
+
+
+def _story_evening(s: Scenario, leader: str) -> None:
     followers = s.others(leader)
     _type_names(s, leader, *GUESTS[:2])
     s.crash(*followers[:2])
@@ -100,7 +136,8 @@ def _busy_evening(s: Scenario, leader: str) -> None:
     for follower in followers:
         s.cluster.link(follower, leader, one_way=True, latency=s.random.choice([0.005, 0.2]))
 
-    *guests, last_guest = _draw_guests(s, s.random.randint(2, 14))
+    guests = _draw_guests(s, s.random.randint(1, 13))
+    last_guest = guests[0].split()[0]  # a part of a name that the followers have
     for guest in guests:
         s.invoke(s.idle_client(), leader, "Write", command=guest, timeout=WRITE_TIMEOUT)
         s.wait(0.0, up_to=0.06)
@@ -120,6 +157,9 @@ def loose_cable(s: Scenario) -> None:
 
     In half of the runs, a follower crashes too, so that the vote of the outdated server is needed.
     """
+    if s.draw(is_interview=IS_INTERVIEW):
+        _interview_voter(s)
+        return
     if not s.draw(is_story=IS_STORY):
         _any_loose_cable(s)
         return
@@ -128,6 +168,28 @@ def loose_cable(s: Scenario) -> None:
     s.isolate(min(s.others(leader)))
     _type_names(s, leader, *GUESTS[2:])
     _fail_over(s, leader, max(s.others(leader)))
+
+
+def _interview_voter(s: Scenario) -> None:
+    """Ask a follower about pairs of logs of which one continues the other."""
+    s.cluster.start()
+    voter: Any = s.cluster.nodes[s.random.choice(s.nodes())]
+    lengths = sorted({*LOG_LENGTHS, *s.random.sample(range(4, 99), 4)})
+    entries = [Entry(term=1 + index // 7, command=f"guest {index}") for index in range(lengths[-1])]
+    for own_length, length in sorted(product(lengths, repeat=2), key=max):
+        voter.log = entries[:own_length]
+        voter.term = entries[max(own_length, length) - 1].term + 1
+        is_granted = voter.may_lead(entries[:length])
+        if length < own_length:
+            assert not is_granted, (
+                f"A voter with a log of length {own_length} accepts a candidate with a log of "
+                f"length {length}. What the candidate lacks may have been acknowledged"
+            )
+        else:
+            assert is_granted, (
+                f"A voter with a log of length {own_length} refuses a candidate with a log of "
+                f"length {length}, which lacks none of its entries. A majority may need its vote"
+            )
 
 
 def _any_loose_cable(s: Scenario) -> None:
@@ -199,7 +261,7 @@ writes_acknowledged = Rule(
 
 @writes_acknowledged.on_request()
 def _await_reply(past: Past, call: Call) -> None:
-    if not past.majority():
+    if call.node not in past.majority():
         return
     guest = show(call.request["command"])
     text = f"{_name(call)} waited for half a second, but {guest} was not acknowledged"
@@ -415,8 +477,8 @@ STEPS = (
             rules=(three_have_it, writes_acknowledged),
         ),
         report_replication,
-        seeds=range(10),
-        shrinking=0,  # Without its pauses, a run would simulate an hour of heartbeats.
+        seeds=range(len(EVENINGS)),
+        shrinking=0,  # Without its pauses, a run would simulate a week of heartbeats.
         repairs=Repair("uninvite Rosa", replaces={"Quick": "Sure"}, outcome=describe_rosa),
     ),
     StepCheck(
@@ -430,7 +492,7 @@ STEPS = (
             rules=(leader_completeness, somebody_leads),
         ),
         report_failover,
-        seeds=range(len(IS_STORY)),
+        seeds=range(len(IS_INTERVIEW)),
     ),
     StepCheck("figure 8", ("pictures",), check_figure_8, focus=FIGURE_8),
 )
