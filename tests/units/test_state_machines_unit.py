@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import Cluster, Node, on
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.units import failures_with_other_seeds, judge, passes, rejection, solved
 
 SKIPS_ONLY_THE_LAST = """
@@ -195,6 +195,23 @@ class Lucky(Explorer):
     def drive(self, msg, sender):
         self.raft.propose(self.coins.pop() if msg.order == "explore" else msg.order)
 """
+SHARES_ITS_ORDER = """
+class Lucky(Lucky):
+    async def drive(self, msg, sender):
+        self.order = msg.order
+        await self.sleep(0.001)
+        super().drive(Drive(order=self.order), sender)
+"""
+FORGETS_AFTER_A_DAY = """
+class Deduplicating(Deduplicating):
+    applied_at = 0
+
+    def apply(self, command):
+        if self.now > self.applied_at + 86400:
+            self.last = 0
+        self.applied_at = self.now
+        super().apply(command)
+"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     ("one coin", TOSSES.format(COIN, "msg.order != 'go'"), "When Ann sends “turn”"),
@@ -208,6 +225,23 @@ LUCKY = [
     ),
     ("one coin", TOSSES_A_HUNDRED_COINS_AT_ONCE, "raised IndexError"),
 ]
+# Answers that fail only in rare or extreme runs.
+RARELY_WRONG = [
+    in_audit(
+        "one coin",
+        "import random"
+        + TOSSES.format("random.Random(int(100 * self.now)).randrange(2)", EXPLORES),
+        "within a millisecond",
+    ),
+    in_audit("one coin", SHARES_ITS_ORDER, "When Ann sends"),
+    in_audit(
+        "one coin",
+        "class Lucky(Lucky):\n    def apply(self, order): self.moves.append(order)",
+        "its `place` is 0",
+    ),
+    in_audit("ten metres", REMEMBERS.format("number in self.seen[-50:]", "number"), "long journey"),
+    in_audit("ten metres", FORGETS_AFTER_A_DAY, "a week later"),
+]
 OTHER_STYLES = [
     ("one coin", TOSSES.format(COIN, EXPLORES)),
     ("ten metres", REMEMBERS.format("number <= len(self.moves)", "max(self.seen, default=0)")),
@@ -215,7 +249,7 @@ OTHER_STYLES = [
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(("step", "code", "expected"), [*every_nth(3, LUCKY), *RARELY_WRONG])
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("state-machines", step, code)
 

@@ -22,7 +22,14 @@ EXPLORATIONS = (6, 24, 114)
 MIN_SHARE = 0.25
 OPENING_TOSSES = 20  # A fair coin repeats these later in a run once in 15,000 checks.
 JOURNEYS = (3, 14)  # the number of Ann's commands in each run with drawn commands
-LONG_PAUSE = 3600.0  # seconds; outlasts a replica that remembers a command only for a while
+# These commands outlast a replica that remembers only fifty. The cost grows with their square.
+LONG_JOURNEY = 54
+# Commands that arrive within a millisecond. A fair coin gives one move for all of them once in
+# 500 million checks.
+BURST = 30
+LONG_PAUSE = (
+    7 * 24 * 3600.0
+)  # seconds; outlasts a replica that remembers a command only for a while
 Find = Callable[[str], Any]
 
 
@@ -67,17 +74,42 @@ def _require_no_exception(cluster: Cluster) -> None:
         raise AssertionError(f"{event.node} raised {event.data['error']} ({event.data['where']})")
 
 
-def _explore(find: Find, rng: random.Random, commands: Sequence[str]) -> tuple[list[str], Trace]:
-    """Send the commands, with a restart of the leader halfway. Return the tosses and the trace."""
+def _check_places(cluster: Cluster) -> None:
+    """Check that each replica's position follows from its moves."""
+    nodes: Mapping[str, Any] = cluster.nodes
+    for server, moves in _moves(cluster).items():
+        place = 0
+        way = 1
+        for move in moves:
+            if move == "go":
+                place += way
+            else:
+                way = -way
+        assert nodes[server].place == place, (
+            f"The moves of {server} lead to the position {place}, but its `place` is "
+            f"{nodes[server].place}. Does each move reach the `apply` of `Computer`?"
+        )
+
+
+def _explore(
+    find: Find, rng: random.Random, commands: Sequence[str], *, is_burst: bool = False
+) -> tuple[list[str], Trace]:
+    """Send the commands in a burst, or else with a restart of the leader halfway.
+
+    Return the tosses and the trace.
+    """
     cluster = _new_cluster(find("Lucky"), Node, rng)
     leader = _wait_for_leader(cluster)
+    if is_burst:
+        cluster.link("ann", latency=0.01)
     for index, command in enumerate(commands):
-        if index == len(commands) // 2 and len(commands) > min(EXPLORATIONS):
+        if index == len(commands) // 2 and len(commands) > min(EXPLORATIONS) and not is_burst:
             cluster.run(0.2)
             cluster.restart(leader)
             _wait_for_leader(cluster)
         _send_to_all(cluster, find("Drive")(order=command))
-        cluster.run(0.021)  # so that no command overtakes another
+        # With these pauses, no command overtakes another.
+        cluster.run(rng.uniform(1e-6, 2e-5) if is_burst else 0.021)
     cluster.run(0.5)
     _require_no_exception(cluster)
 
@@ -105,6 +137,7 @@ def _explore(find: Find, rng: random.Random, commands: Sequence[str]) -> tuple[l
                 f"When Ann sends “{command}”, the rover's move is {move!r}. Commands other than "
                 "“explore” must enter the log unchanged."
             )
+    _check_places(cluster)
     return tosses, cluster.trace
 
 
@@ -148,6 +181,12 @@ def check_determinism(find: Find, rng: random.Random) -> tuple[str, Trace]:
         f"In two runs, the rover makes the same {EXPLORATIONS[1]} moves. It should explore at "
         "random."
     )
+    commands = rng.sample(["go", "turn"] * 3, 6) + ["explore"] * BURST
+    burst, _ = _explore(find, rng, commands, is_burst=True)
+    assert len(set(burst)) > 1, (
+        f"When {BURST} commands to explore arrive within a millisecond, the move is “{burst[0]}” "
+        "every time. Does each “explore” get a toss of its own?"
+    )
     return "All five replicas agree on the position, and it varies from run to run.", trace
 
 
@@ -186,6 +225,7 @@ def check_exactly_once(find: Find, rng: random.Random) -> tuple[str, Trace]:
     for length in JOURNEYS:
         _check_journey(find, rng, rng.choices(["go", "turn"], k=length))
     _check_second_term(find, rng)
+    _check_long_journey(find, rng)
     return (
         (
             "The rover goes ten metres, even when the leader crashes or replies are lost. The "
@@ -196,8 +236,8 @@ def check_exactly_once(find: Find, rng: random.Random) -> tuple[str, Trace]:
     )
 
 
-def _driver(find: Find, orders: Sequence[str]) -> type:
-    """Return an impatient Ann who has these commands."""
+def _driver(find: Find, orders: Sequence[str], patience: float = 0.04) -> type:
+    """Return an Ann who has these commands, and sends one every `patience` seconds."""
 
     class Driver(find("Patient")):  # type: ignore[misc]
         async def start(self):
@@ -205,7 +245,7 @@ def _driver(find: Find, orders: Sequence[str]) -> type:
             await self.sleep(0.5)
             while self.done < len(orders):
                 self.broadcast(find("Order")(number=self.done + 1, order=orders[self.done]))
-                await self.sleep(0.04)
+                await self.sleep(patience)
 
     return Driver
 
@@ -239,7 +279,7 @@ def _check_journey(find: Find, rng: random.Random, orders: Sequence[str]) -> Non
         _send_to_all(cluster, find("Order")(number=number, order=orders[number - 1]))
     cluster.run(0.3)
     hint = "A duplicate need not have the latest number."
-    _check_moves(cluster, orders, "A delayed copy of each command arrives an hour later", hint)
+    _check_moves(cluster, orders, "A delayed copy of each command arrives a week later", hint)
 
     server = rng.choice(SERVERS)
     cluster.restart(server)
@@ -249,6 +289,25 @@ def _check_journey(find: Find, rng: random.Random, orders: Sequence[str]) -> Non
         "It restarts at 0 metres, and Raft applies the log again. Where must the last number start?"
     )
     _check_moves(cluster, orders, f"After a restart of {server}, its state is rebuilt", hint)
+
+
+def _check_long_journey(find: Find, rng: random.Random) -> None:
+    """Ann sends very many commands over fast links. Then copies of her first ones arrive."""
+    orders = rng.choices(["go", "turn"], k=LONG_JOURNEY)
+    cluster = _new_cluster(find("Deduplicating"), _driver(find, orders, patience=0.005), rng)
+    cluster.link(latency=0.001)
+    cluster.run(0.4)
+    ann: Any = cluster.nodes["ann"]
+    for number in range(1, len(orders) + 1):
+        _wait_for_reply(cluster, number)
+        if ann.done < number:
+            _require_no_exception(cluster)
+            raise AssertionError(f"On a long journey, Ann gets no reply to command {number}")
+    for number in (1, 2, len(orders) - 1):
+        _send_to_all(cluster, find("Order")(number=number, order=orders[number - 1]))
+    _run_rover(cluster, len(orders))
+    event = "After a long journey, delayed copies of three commands arrive"
+    _check_moves(cluster, orders, event, "Is each command applied exactly once?")
 
 
 def _check_second_term(find: Find, rng: random.Random) -> None:
@@ -289,9 +348,14 @@ def _check_replies(past: Past) -> None:
 
 def _check_moves(cluster: Cluster, orders: Sequence[str], event: str, hint: str) -> None:
     for server, moves in _moves(cluster).items():
-        assert moves == orders, (
-            f"{event}. Ann's commands were {orders}, but the moves of {server} are {moves}. {hint}"
-        )
+        if moves == orders:
+            continue
+        if len(orders) <= max(JOURNEYS):
+            difference = f"Ann's commands were {orders}, but the moves of {server} are {moves}"
+        else:
+            difference = f"The {len(moves)} moves of {server} are not Ann's {len(orders)} commands"
+        raise AssertionError(f"{event}. {difference}. {hint}")
+    _check_places(cluster)
 
 
 def _find_problem(cluster: Cluster, crashed_leader: str | None = None) -> str | None:
