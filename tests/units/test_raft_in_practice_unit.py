@@ -8,7 +8,7 @@ from labkit import Cluster
 from labkit.protocols.raft import Raft, RaftLog, RaftWithLeases, RaftWithPreVote
 from labkit.protocols.raft.invariants import leader_of
 from labkit.protocols.sessions import Get, Put
-from tests.harness.audit import every_nth
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.units import failures_with_other_seeds, judge, passes, rejection
 
 WAITS_FOR_A_THIRD_LEADER = """
@@ -123,6 +123,27 @@ class Tidy(Tidy):
 """
 NEWER = "[order for order in self.log if order[0] > self.number]"
 RULE = "class Fixed(Published):\n    def may_change(self): return super().may_change() and {}"
+COMPACTS = """
+class Tidy(Tidy):
+    def compact(self):
+        {first}
+        self.disk["snapshot"] = {snapshot}
+        self.log = self.disk["log"] = {log}
+"""
+REMEMBERS_AN_EARLIER_TERM = """
+class Fixed(Published):
+    has_committed = False
+
+    def may_change(self):
+        self.has_committed |= self.term_at(self.commit_index) == self.term
+        return super().may_change() and self.has_committed
+"""
+
+
+def compacts(first="", snapshot="self.number, self.sold", log="[]"):
+    return "tidy up", COMPACTS.format(first=first, snapshot=snapshot, log=log)
+
+
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     ("tidy up", TILL.format(sold="{'tea': self.number}", replayed=NEWER), "the till"),
@@ -138,14 +159,23 @@ LUCKY = [
         "the till",
     ),
 ]
+# Answers that fail only in rare or extreme runs.
+RARELY_WRONG = [
+    in_audit(*compacts(log="self.log[-3:]"), "still holds"),
+    in_audit(*compacts(snapshot="self.number % 100, self.sold"), "restart"),
+    in_audit(*compacts(snapshot="self.number, dict(list(self.sold.items())[:10])"), "has counted"),
+    in_audit(*compacts(first="self.disk[f'orders to {self.number}'] = self.log"), "disk holds"),
+    in_audit("one line", REMEMBERS_AN_EARLIER_TERM, "should return False"),
+]
 OTHER_STYLES = [
+    compacts(first="self.disk['backup'] = self.disk.get('snapshot')"),
     ("tidy up", TILL.format(sold="dict(sold)", replayed=NEWER)),
     ("one line", RULE.format("self.term in map(self.term_at, range(1, self.commit_index + 1))")),
 ]
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("step", "code", "expected"), every_nth(3, LUCKY))
+@pytest.mark.parametrize(("step", "code", "expected"), [*every_nth(3, LUCKY), *RARELY_WRONG])
 def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
     assert expected in rejection("raft-in-practice", step, code)
 

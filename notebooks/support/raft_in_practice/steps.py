@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import random
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from itertools import cycle
 from typing import Any
 
 from labkit import Cluster, Fault, Trace
 from labkit.authoring import (
     Amount,
+    Call,
     Part,
     Past,
     Rule,
@@ -26,6 +27,7 @@ from labkit.authoring import (
     cite,
     describe_step,
     describe_value,
+    disk_limit,
 )
 from labkit.protocols.raft import AddServer, Raft, RemoveServer
 from labkit.protocols.raft.invariants import leader_of
@@ -37,8 +39,15 @@ from .animations import SCHEDULE_START, TWO_CHANGES
 MAX_LOG_LENGTH = 10  # orders in the log when the till compacts it
 # In the first runs, the number of the write after which the power fails: those around the first
 # compaction. With None, a run draws its drinks and several power cuts.
-POWER_CUTS = (*range(MAX_LOG_LENGTH - 2, MAX_LOG_LENGTH + 4), *[None] * 24)
-DRINKS = ("tea", "iced tea", "espresso", "cocoa", "Americano", "latte", "lemonade", "chai")
+POWER_CUTS = (*range(MAX_LOG_LENGTH - 2, MAX_LOG_LENGTH + 4), *[None] * 16)
+IS_LONG_DAY = (False,) * len(POWER_CUTS) + (True,)
+LONG_DAY = 320  # orders; their numbers outgrow two digits, and one byte
+DRINKS = (
+    *("tea", "Tea", "iced tea", "tea, no milk", "espresso", "cocoa", "Americano", "latte"),
+    *("lemonade", "chai", "7 Up", "café au lait", "juice: apple", "half-and-half"),
+)
+# Several snapshots of all drinks fit, with a full log. All the orders of a long day do not.
+MAX_DISK_BYTES = 1500
 CLIENTS = ("ann", "bob", "cho", "dora", "eve")  # one for each server that might be a leader
 
 
@@ -48,35 +57,67 @@ def _order(s: Scenario, drink: str) -> None:
         s.restart("till")
 
 
+def _fail_during_recovery(s: Scenario) -> None:
+    """Restart the till, and cut the power again if `start` writes to the disk."""
+    s.crash("till")
+    s.crash_at("till", s.random.choice(["write", "disk"]), s.random.randint(1, 2), within=0.002)
+    s.wait(0.001)
+    s.restart("till")
+    s.wait(0.002)
+    s.restart("till")
+
+
+def _draw_orders(s: Scenario, menu: Sequence[str], count: int) -> None:
+    for _ in range(count):
+        # Most of the power cuts come with the order that fills the log.
+        is_nearly_full = len(s.state("till")["log"] or ()) >= MAX_LOG_LENGTH - 1
+        if s.random.random() < (0.6 if is_nearly_full else 0.1):
+            event = s.random.choice(["write", "disk"])
+            s.crash_at("till", event, s.random.randint(1, 4), within=0.03)
+        _order(s, s.random.choice(menu))
+        if s.random.random() < 0.1:
+            _fail_during_recovery(s)
+
+
 def power_cut(s: Scenario) -> None:
     """Ann orders one drink after another, and the power fails around some of the till's writes."""
-    if write_number := s.draw(write_number=POWER_CUTS):
+    if s.draw(is_long_day=IS_LONG_DAY):
+        _draw_orders(s, DRINKS, LONG_DAY)
+    elif write_number := s.draw(write_number=POWER_CUTS):
         s.cluster.do(Fault(s.now, "crash", "till", when=("write", "till", write_number)))
         for _ in range(25):
             _order(s, "tea")
     else:
         menu = s.random.sample(DRINKS, s.random.randint(1, 5))
-        for _ in range(s.random.randint(15, 60)):
-            # Most of the power cuts come with the order that fills the log.
-            is_nearly_full = len(s.state("till")["log"] or ()) >= MAX_LOG_LENGTH - 1
-            if s.random.random() < (0.6 if is_nearly_full else 0.1):
-                event = s.random.choice(["write", "disk"])
-                s.crash_at("till", event, s.random.randint(1, 4), within=0.03)
-            _order(s, s.random.choice(menu))
-            if s.random.random() < 0.1:
-                s.restart("till")
+        _draw_orders(s, menu, s.random.randint(15, 60))
     s.restart("till")
     s.wait(0.1)
 
 
-adds_up = Rule("Exactly once", "The till counts every order once, even across a crash.")
+adds_up = Rule(
+    "Exactly once",
+    "The till counts every order once, even across a crash.",
+    memory=lambda: {"ordered": Counter(), "served": Counter()},
+)
+
+
+@adds_up.on_receive("Order")
+def _note_order(past: Past, step: Step) -> None:
+    assert step.message is not None
+    past.memory["ordered"][step.message["drink"]] += 1
+
+
+@adds_up.on_reply()
+def _note_serving(past: Past, call: Call) -> None:
+    if call.reply is not None:
+        past.memory["served"][call.request["drink"]] += 1
 
 
 @adds_up.on_change()
 def _find_miscount(past: Past, step: Step) -> Violation | None:
     sold = step.after["sold"] or {}
-    ordered = Counter(order["drink"] for order in past.received("till"))
-    served = Counter(call.request["drink"] for call in past.calls if call.reply is not None)
+    ordered = past.memory["ordered"]
+    served = past.memory["served"]
     miscounted = [
         drink
         for drink in [*ordered, *sold]
@@ -114,6 +155,20 @@ def _find_miscount(past: Past, step: Step) -> Violation | None:
     return Violation(text, ["till"], hint if is_restart else "", "lost", evidence=evidence)
 
 
+@adds_up.on_boot
+def _find_forgotten_number(past: Past, step: Step) -> Violation | None:
+    before = step.before["number"]
+    after = step.after["number"]
+    if step.interrupted or not step.before["sold"] or step.before["sold"] != step.after["sold"]:
+        return None
+    if before == after:
+        return None
+    text = f"The number of the last order was {before}, but after a restart `number` is {after}"
+    hint = "Which of the till's attributes cannot be recovered from an empty log?"
+    fact = f"the till restarts, and sets `number` to {after}"
+    return Violation(text, ["till"], hint, "number", evidence=[cite(step, fact)])
+
+
 def _format_times(number: int) -> str:
     return "once" if number == 1 else f"{number} times"
 
@@ -139,6 +194,29 @@ def _find_long_log(past: Past, step: Step) -> Violation | None:
             amount=Amount.of_history(history, MAX_LOG_LENGTH, "orders"),
         )
     return None
+
+
+@tidied_up.on_reply()
+def _find_leftover_orders(past: Past, call: Call) -> Violation | None:
+    step = call.answer.step if call.answer else None
+    if step is None or step.interrupted or len(step.before["log"] or ()) < MAX_LOG_LENGTH - 1:
+        return None
+    # A till may keep its snapshot in the log, where one write replaces the orders with it.
+    log = past.state["till"]["log"] or ()
+    orders = [entry for entry in log if isinstance(entry, tuple | list) and entry[-1] in DRINKS]
+    if not orders:
+        return None
+    text = f"After `compact`, the log still holds {describe_value(orders)}"
+    hint = "Does `compact` empty both self.log and the log on the disk?"
+    evidence = [cite(step, describe_step(step), attribute="log")]
+    return Violation(text, ["till"], hint, "leftover", evidence=evidence)
+
+
+small_disk = disk_limit(
+    MAX_DISK_BYTES,
+    statement="The disk does not fill up with old orders.",
+    hint="A snapshot needs only the current state. Does each one replace the one before?",
+)
 
 
 def report_compaction(trace: Trace) -> str:
@@ -252,15 +330,26 @@ def _has_wrong_rule(cluster: Cluster) -> bool:
     return False
 
 
+def _elect_again(cluster: Cluster, leader: str) -> None:
+    """Make a leader step down without a restart, and let it be the first to stand again."""
+    cluster.run(until=_has_wrong_rule, limit=0.1)
+    cluster.partition(*({id} for id in cluster.ids))
+    cluster.run(until=_has_wrong_rule, limit=0.7)
+    cluster.heal()
+    cluster.expire_timer(leader)
+
+
 def _watch_rule(cluster: Cluster, rng: random.Random) -> None:
     """Draw writes, changes and failovers, and check the rule after every step."""
     changes = cycle([AddServer(server="n5"), RemoveServer(server="n5")])
-    events = ["write", "write", "change", "failover"] * 5
+    events = ["write", "write", "change", "failover"] * 5 + ["re-election"] * 2
     for number, event in enumerate(rng.sample(events, len(events))):
         cluster.run(until=lambda _: _has_wrong_rule(cluster) or leader_of(cluster), limit=2.0)
         leader = leader_of(cluster) or "n1"
         if event == "failover":
             cluster.restart(leader)
+        elif event == "re-election":
+            _elect_again(cluster, leader)
         else:
             put = Put(key="espresso", value=rng.randint(200, 300), serial=1)
             request = put if event == "write" else next(changes)
@@ -306,11 +395,11 @@ STEPS = (
             "The till remembers",
             points=1,
             scenario=power_cut,
-            rules=(adds_up, tidied_up),
+            rules=(adds_up, tidied_up, small_disk),
             roles={"till": "Tidy"},
         ),
         report_compaction,
-        seeds=range(len(POWER_CUTS)),
+        seeds=range(len(IS_LONG_DAY)),
     ),
     StepCheck("two changes", ("bad_luck",), check_counterexample, focus=TWO_CHANGES),
     StepCheck("one line", ("Fixed",), Seeded(check_fix)),
