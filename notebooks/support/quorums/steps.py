@@ -116,9 +116,7 @@ def _stall_read(s: Scenario, after: float) -> None:
         return
     for message in s.in_flight(where=lambda sent: phone in (sent.sender, sent.receiver)):
         s.delay(message, WEEK)
-    s.cluster.pause(phone)
-    s.wait(WEEK)
-    s.cluster.resume(phone)
+    s.pause(phone, seconds=WEEK)
     s.wait_until(
         lambda: read.completed, EVES_TIMEOUT, expecting="Eve's phone replies", waiting=["Eve"]
     )

@@ -27,9 +27,8 @@ LONG_JOURNEY = 54
 # Commands that arrive within a millisecond. A fair coin gives one move for all of them once in
 # 500 million checks.
 BURST = 30
-LONG_PAUSE = (
-    7 * 24 * 3600.0
-)  # seconds; outlasts a replica that remembers a command only for a while
+# Seconds; outlasts a replica that remembers a command only for a while.
+LONG_PAUSE = 7 * 24 * 3600.0
 Find = Callable[[str], Any]
 
 
