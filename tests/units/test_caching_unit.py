@@ -240,6 +240,24 @@ class Guarded(Cache):
             self.price = msg.price
             self.expects_fill = False
 """
+TOKENS_ARE_MILLISECONDS = """
+class Guarded(Cache):
+    def start(self):
+        super().start()
+        self.deleted_at = 0
+
+    def miss(self):
+        return Miss(token=int(1000 * self.now))
+
+    def forget(self):
+        super().forget()
+        self.deleted_at = int(1000 * self.now)
+
+    @on(Fill)
+    def fill(self, msg, sender):
+        if msg.token >= self.deleted_at:
+            self.price = msg.price
+"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     (*guard(forget="self.mark = (self.mark + 1) % 8"), "is confirmed, and then"),
@@ -254,6 +272,7 @@ LUCKY = [
 ]
 # Answers that fail only in rare or extreme runs.
 RARELY_WRONG = [
+    in_audit("guard the cache", TOKENS_ARE_MILLISECONDS, "is confirmed, and then"),
     in_audit(*guard(forget="self.mark = (self.mark + 1) % 256"), "is confirmed, and then"),
     in_audit(*guard(forget="self.mark = min(self.mark + 1, 255)"), "is confirmed, and then"),
     in_audit(*guard(accept=f"{MATCHES} or msg.token < self.mark - 100"), "is confirmed, and then"),

@@ -106,7 +106,9 @@ MOST_WRITES = (0, 1, 1, 2, 2, 3, 3, 5, 8, 20)
 # A miss is followed by each of these numbers of writes. A token that wraps around at a round number
 # is then valid again, and a cache that remembers only recent tokens has forgotten the oldest.
 WRITES_AFTER_MISS = (256, 255, 200, 99, 1)
-CASES = (*REPLY_DELAYS, *MOST_WRITES, "fill in flight", "write between fills", "many writes")
+SPECIAL_CASES = ("fill in flight", "write between fills", "many writes", "fast links")
+CASES = (*REPLY_DELAYS, *MOST_WRITES, *SPECIAL_CASES)
+FAST_LATENCY = 1e-5  # so that a token from a rounded clock is the same before and after a write
 LONG_DELAY = 7 * 24 * 3600.0  # outlasts a cache that merely waits for a while
 
 
@@ -130,6 +132,16 @@ def _late_fill(s: Scenario, ann_delay: float, bob_delay: float | None) -> None:
     s.wait(ann_delay)
     s.call("Eve", "web3", "Read")
     s.wait(bob_delay or LATENCY)
+
+
+def _late_fill_on_fast_links(s: Scenario) -> None:
+    """Ann's miss and a whole write take a fraction of a millisecond. Then her fill arrives."""
+    s.cluster.link(latency=FAST_LATENCY)
+    s.cluster.link("store", "web1", latency=LATENCY, one_way=True)
+    s.invoke("Ann", "web1", "Read")
+    s.wait(5 * FAST_LATENCY)  # Her read has reached the store.
+    s.call("Dora", "web3", "Write", price=12)
+    s.wait(0.1)
 
 
 def _leave_fill_in_flight(s: Scenario) -> None:
@@ -206,6 +218,8 @@ def late_fills(s: Scenario) -> None:
         _write_between_fills(s)
     elif case == "many writes":
         _many_writes(s)
+    elif case == "fast links":
+        _late_fill_on_fast_links(s)
     elif case:
         for writes in (s.random.randint(1, case), case):
             _many_late_fills(s, writes)
