@@ -196,6 +196,7 @@ LUCKY = [
 ]
 # Answers with rarer mistakes, such as a limit that the task does not have.
 RARELY_WRONG = [
+    ("rush hour", LEAVES_THE_LINK_SLOW.replace("0.029", "(0.005, 0.032)"), "slower than usual"),
     ("rush hour", RECOVERS_LATE, "has not recovered"),
     ("rush hour", LEAVES_THE_LINK_SLOW, "still slower"),
     ("rush hour", RESTORES_ONE_DIRECTION, "still slower"),
@@ -206,6 +207,7 @@ RARELY_WRONG = [
     ("fence off", CLEARS_THE_LIST_ON_FETCH, "disappears"),
 ]
 OTHER_STYLES = [
+    ("rush hour", LEAVES_THE_LINK_SLOW.replace("0.029", "(0.005, 0.025)")),
     ("fence off", FENCED.format(NEWEST)),
     ("rush hour", SLOWS_ONE_DIRECTION),
 ]

@@ -51,6 +51,12 @@ def _check_only_one_link_was_slowed(past: Past) -> None:
     )
 
 
+def _is_slow(latency: Any) -> bool:
+    """Judge a number or a range. Whether a distribution is too slow shows in the recovery."""
+    longest = max(latency) if isinstance(latency, tuple | list) else latency
+    return isinstance(longest, int | float) and longest > USUAL_LATENCY
+
+
 def _is_link_restored(past: Past) -> bool:
     """Return whether the last latency that each direction was given is a usual one."""
     latencies = {}
@@ -58,11 +64,7 @@ def _is_link_restored(past: Past) -> bool:
         latencies[fault.node, fault.peer] = fault.data.get("latency")
         if not fault.data.get("one_way"):
             latencies[fault.peer, fault.node] = fault.data.get("latency")
-    # Whether a drawn latency was too long shows in the shop's recovery.
-    return not any(
-        isinstance(latency, int | float) and latency > USUAL_LATENCY
-        for latency in latencies.values()
-    )
+    return not any(map(_is_slow, latencies.values()))
 
 
 def check_slow_link(find: Callable[[str], Any]) -> tuple[str, Trace]:
