@@ -293,6 +293,22 @@ class Orderly(Mover):
             await self.add(bank, amount)
             await self.call(bank, Unlock(), timeout=None)
 """
+NEVER_FORGETS_A_LOCK = """
+class Orderly(Mover):
+    def start(self):
+        super().start()
+        self.held = []
+
+    async def move(self, source, target):
+        for bank in sorted([source, target]):
+            if bank not in self.held:
+                await self.lock(bank)
+                self.held.append(bank)
+        await self.add(source, -1)
+        await self.add(target, 1)
+        for bank in self.held:
+            await self.call(bank, Unlock(), timeout=None)
+"""
 # Answers that are right for the story's data only, and what they are told.
 LUCKY = [
     ("one at a time", QUEUE.format("self._queue[:1]"), "euros"),
@@ -308,6 +324,7 @@ LUCKY = [
 ]
 # Answers with rarer mistakes, such as a limit that the task does not have.
 RARELY_WRONG = [
+    ("no deadlock", NEVER_FORGETS_A_LOCK, "without holding its lock"),
     ("one at a time", UNLOCKS_AFTER_A_DAY, "still holds it"),
     ("one at a time", LOOKS_A_THOUSAND_TIMES, "still holds it"),
     ("one at a time", LETS_TEN_CLIENTS_WAIT, "of the 110 euros"),

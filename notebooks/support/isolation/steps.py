@@ -254,6 +254,10 @@ def opposite_transfers(s: Scenario) -> None:
     if not is_story:
         _stall_a_later_request(s, banks)
     _wait_for_transfers(s, lambda: False, 6.0)
+    if not is_story and all(s.state(client)["done"] for client in transfers):
+        # What a client remembers of its first transfer must not spoil its second.
+        start_transfers(s, {"ann": transfers["ann"]})
+        s.wait(20.0)
 
 
 def _is_deadlocked(s: Scenario) -> bool:
@@ -295,9 +299,14 @@ two_phases = Rule(
 )
 
 
+def _transfer_start(past: Past, client: str) -> float:
+    """Return the time at which a client's latest transfer began."""
+    return max((transfer.time for transfer in past.sent(kind="Transfer", to=client)), default=0.0)
+
+
 @two_phases.on_send("Lock")
 def _find_late_lock(past: Past, lock: Envelope) -> Violation | None:
-    unlocks = past.sent(lock.sender, "Unlock")
+    unlocks = past.sent(lock.sender, "Unlock", since=_transfer_start(past, lock.sender))
     if not unlocks:
         return None
     release = f"{lock.sender} releases the lock on {unlocks[0].receiver}"
@@ -324,8 +333,10 @@ def _find_unlocked_access(past: Past, request: Envelope) -> Violation | None:
     bank = request.receiver
     if not past.received(client, "Transfer"):
         return None
-    was_granted = past.sent(client, "Lock", to=bank) and past.received(client, "Done", sender=bank)
-    if was_granted and not past.sent(client, "Unlock", to=bank):
+    start = _transfer_start(past, client)
+    has_asked = past.sent(client, "Lock", to=bank, since=start)
+    was_granted = has_asked and past.received(client, "Done", sender=bank, since=start)
+    if was_granted and not past.sent(client, "Unlock", to=bank, since=start):
         return None
     text = f"{client} uses {bank} without holding its lock"
     return Violation(text, [client, bank], evidence=[cite(request, text)])
@@ -355,8 +366,11 @@ def _find_unfinished_transfer(past: Past) -> Violation | None:
     for client, transfer in transfers.items():
         source = transfer["source"]
         target = transfer["target"]
-        if past.memory.get(client) != Counter({source: -1, target: 1}):
+        euros = len(past.sent(kind="Transfer", to=client))
+        if past.memory.get(client) != Counter({source: -euros, target: euros}):
             text = f"{client} finishes without having moved one euro from {source} to {target}"
+            if euros > 1:
+                text = f"{client}'s {euros} transfers do not each move one euro to {target}"
             return Violation(text, [client], evidence=[past.cite(client, "done", text)])
     return None
 
