@@ -165,7 +165,20 @@ class SignedLieutenant(SignedLieutenant):
             self.signatures += (msg.signature,)
             super().consider(msg)
 """
+EXAMINES_TEN_MESSAGES = """
+class SignedLieutenant(Collector):
+    examined = 0
+
+    def consider(self, msg):
+        self.examined += 1
+        if self.examined > 10:
+            return
+        if self.verify(msg) and msg.signer == "general" and msg.value not in self.orders:
+            self.orders.append(msg.value)
+            self.send(self.other, msg)
+"""
 SUBTLE_MISTAKES = [
+    ("check the signature", EXAMINES_TEN_MESSAGES, "110 forgeries"),
     ("check the signature", NOTES_A_SIGNATURE_BEFORE_VERIFYING, "from the other order"),
     ("check the signature", consider("self.verify(msg) and len(self.orders) < 2"), "holds"),
     ("check the signature", consider(is_forwarded="self.now < 0.045"), "holds []"),

@@ -31,6 +31,7 @@ LATE = (0.05, 0.09)
 # When a false lieutenant certainly has an order that the general sent at once, and can misuse it.
 INFORMED = (0.0255, 0.07)
 DRAWN_SIEGES = 150
+FLOOD = 110  # forgeries; more than a lieutenant with a limit is likely to examine
 DRAWN_CLUSTERS = 100
 
 
@@ -246,6 +247,18 @@ def _check_false_lieutenant(find: Find, rng: Random, move_count: int) -> None:
     _check_orders(nodes, traitor, moves, {order}, rng)
 
 
+def _check_flood(find: Find, rng: Random) -> None:
+    """Let Bob's many forgeries reach Ann before the loyal general's order does."""
+    orders = [Move(EARLY[1], id, "attack", "own") for id in LIEUTENANTS]
+    forgeries = [Move(0.0, "ann", "retreat", "renamed")] * FLOOD
+    general, bob = (_make_player(find("SignedOrder"), moves) for moves in (orders, forgeries))
+    ann = decisions(rng, general=general, ann=find("SignedLieutenant"), bob=bob)["ann"]
+    assert ann == "attack", (
+        f"The loyal general orders an attack, but Ann retreats: Bob sent her {FLOOD} forgeries "
+        "first. Does she examine every message?"
+    )
+
+
 def check_signatures(find: Find, rng: Random) -> str:
     """Try the story's sieges, and then random traitors who send more and more orders."""
     _check_story(find, rng)
@@ -253,6 +266,7 @@ def check_signatures(find: Find, rng: Random) -> str:
         move_count = 1 + 6 * index // DRAWN_SIEGES
         _check_false_lieutenant(find, rng, move_count)
         _check_false_general(find, rng, move_count)
+    _check_flood(find, rng)
     return (
         "Bob can no longer fool Ann, and the general can no longer split the two. Nor could any of "
         f"{2 * DRAWN_SIEGES} random traitors."
