@@ -115,6 +115,7 @@ LUCKY_ANSWERS = [
     ("jitter", PAUSE.format("random.uniform(0, 0.4) + (60 if retry == 15 else 0)"), "outage of"),
     ("shed load", SHED.format(work=0.1, index=0), "Another server needs"),
     ("shed load", KEEPS_THE_NEWEST.format(5), "wait for 0.3 s"),
+    in_audit("shed load", SHED.format(work="request.work + 0.001", index=0), "Another server"),
     in_audit("shed load", KEEPS_THE_NEWEST.format(3), "wait for 0.3 s"),
     in_audit("shed load", SHED.format(work="min(1, request.work)", index=0), "Another server"),
     in_audit("jitter", PAUSE.format("random.uniform(0, 1 + 2 * retry.bit_length())"), "too late"),

@@ -9,6 +9,7 @@ import math
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
+from decimal import Decimal
 from heapq import heappop, heappush
 from random import Random
 from statistics import median
@@ -41,6 +42,8 @@ TARGET_AFTER_OUTAGE = 20.0  # the same, counted from the end of an outage
 TARGET_ATTEMPTS = 25  # for each phone, during the long outage
 
 REQUESTS = 4000  # in one simulation of load shedding
+# The bounds on a request's seconds at a faster and a slower server. No fixed margin suits both.
+OTHER_WORK = ((0.00002, 0.00004), (3.0, 9.0))
 # The targets that the task on load shedding sets.
 TARGET_CALM_SHARE = 0.95  # of the requests, which are served in time on a normal day
 TARGET_GOODPUT_SHARE = 0.9  # of the capacity, under overload
@@ -209,13 +212,18 @@ def _check_recovery(next_request: Any) -> None:
         )
 
 
+def _plain(number: float) -> str:
+    """Format a number with three significant digits, and without an exponent."""
+    return f"{Decimal(f'{number:.3g}'):f}"
+
+
 def _introduce(service: Service) -> str:
     """Return the first sentence of a verdict, unless it is about the ticket server."""
     if service == TICKETS:
         return ""
     return (
-        f"Another server needs about {service.work:g} s for a request, and its clients wait "
-        f"for {service.timeout:g} s. "
+        f"Another server needs about {_plain(service.work)} s for a request, and its clients wait "
+        f"for {_plain(service.timeout)} s. "
     )
 
 
@@ -237,7 +245,7 @@ def _check_overload(next_request: Any, service: Service, overload: float, rng: R
     outcomes, seconds = serve(next_request, service, overload, rng)
     goodput = outcomes["in time"] / seconds
     target = TARGET_GOODPUT_SHARE / service.work
-    summary = f"{setting}At {overload:.0%} load, the goodput is {goodput:.3g} requests a second"
+    summary = f"{setting}At {overload:.0%} load, the goodput is {_plain(goodput)} requests a second"
     if goodput >= target:
         return goodput
     if outcomes["late"] > outcomes.total() / 10:
@@ -246,7 +254,7 @@ def _check_overload(next_request: Any, service: Service, overload: float, rng: R
             "after their deadlines. Will the client still be waiting when the work is done?"
         )
     raise AssertionError(
-        f"{summary}, and the target is {target:.3g}. Do you return None while a request could "
+        f"{summary}, and the target is {_plain(target)}. Do you return None while a request could "
         "still finish?"
     )
 
@@ -257,8 +265,8 @@ def check_shedding(find: Callable[[str], Any], rng: Random) -> str:
     share = _check_normal_day(next_request, TICKETS, rng)
     goodput = _check_overload(next_request, TICKETS, 2.0, rng)
     _check_recovery(next_request)
-    for milliseconds in (rng.randint(2, 4), rng.randint(3000, 9000)):
-        work = milliseconds / 1000
+    for bounds in OTHER_WORK:
+        work = float(f"{rng.uniform(*bounds):.2g}")
         service = Service(work=work, timeout=work * rng.randint(12, 20), variation=0.5)
         _check_normal_day(next_request, service, rng)
         _check_overload(next_request, service, rng.uniform(1.5, 4.0), rng)
