@@ -224,6 +224,10 @@ def one_key_each(number="p.number", lifetime="1e100", store="self.disk.__setitem
 
 
 LATER = "(lambda *args: self.after(0.001, self.disk.__setitem__, *args))"
+COMPARES_STRINGS = """
+def is_authentic(key, me, packet):
+    return packet.receiver == me and hmac.compare_digest(packet.tag, make_tag(key, packet))
+"""
 SUBTLE_MISTAKES = [
     ("authenticate", tag("p.sender, p.number, p.receiver + p.payload"), "the receiver to"),
     ("authenticate", tag("p.receiver, p.number, p.sender + p.payload"), "the sender to"),
@@ -237,7 +241,8 @@ SUBTLE_MISTAKES = [
         AUTHENTIC.format("me == p.receiver and len(p.tag) > 1 and p.tag in make_tag(key, p)"),
         "the tag to",
     ),
-    ("reject replays", REMEMBERS_256_PACKETS.replace("256", "500"), "a second time"),
+    ("reject replays", REMEMBERS_256_PACKETS.replace("256", "1024"), "a second time"),
+    ("authenticate", COMPARES_STRINGS, "raises TypeError"),
     ("reject replays", HAS_A_WINDOW_OF_64.replace("64", "10_000"), "has never executed it"),
     ("reject replays", HIGHEST_AND_GAPS.replace("p.number])", "p.number][:100])"), "never"),
     ("reject replays", one_key_each(number="p.number % 4096"), "has never executed it"),

@@ -54,7 +54,7 @@ class KeptCode(progress.Record, frozen=True):
         is_deep: Whether `submit` has judged it, with as many runs as the grader.
         worth: The points that each part is worth. With them, the start page need not load the lab.
         labels: What the learner calls each part, such as "stage 2".
-        checksum: That of the file as it was written. A record of 1.0.0rc1 has none.
+        checksum: The checksum of the file as it was written. A record of 1.0.0rc1 has none.
     """
 
     file_name: str

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from labkit import Trace
+from labkit import Cluster, Trace
 from labkit.authoring import (
     Part,
     Past,
@@ -47,9 +47,9 @@ PAYEES = (
 DRAWN_PACKETS = 60
 BACKLOG = 70  # packets that overtake a few others
 LATE_PACKETS = 3
-# Packets; more than a record of the last 512 holds. Each packet copies the whole record to the
-# disk, so twice as many would take seconds.
-LONG_MEMORY = 520
+# Packets; more than a record of the last 1,024 holds. Each packet copies the whole record to the
+# disk, so the cost grows with the square of this number.
+LONG_MEMORY = 1030
 # Mallory drops so many packets in a row. That outlasts a window of 10,000 numbers, and leads to the
 # same place in a ring of 4,096.
 NUMBER_GAP = 3 * 4096
@@ -168,6 +168,19 @@ def _check_splicing(make_tag: Callable[[bytes, Any], str], key: bytes, packet: A
         "gets a valid tag for the number of the first with the payload of the second. Does one MAC "
         "cover all the fields together?"
     )
+
+
+def _check_foreign_tag(find: Callable[[str], Any], rng: Random) -> None:
+    packet = replace(_draw_packet(find("Packet"), rng, 0), tag="é")
+    attack = "Mallory changes a packet's tag to 'é'"
+    try:
+        is_accepted = find("is_authentic")(rng.randbytes(32), packet.receiver, packet)
+    except (TypeError, ValueError) as error:
+        raise AssertionError(
+            f"{attack}, and `is_authentic` raises {type(error).__name__}, which crashes the "
+            "server. A tag can be any string. Do you `encode()` both tags before you compare them?"
+        ) from None
+    assert not is_accepted, f"{attack}, and {packet.receiver} accepts it"
 
 
 def _check_drawn_packet(find: Callable[[str], Any], rng: Random, size: int) -> int:
@@ -291,6 +304,7 @@ def check_mac(find: Callable[[str], Any], rng: Random) -> str:
     forgery_count = len(attacks)
     for size in range(DRAWN_PACKETS):
         forgery_count += _check_drawn_packet(find, rng, size)
+    _check_foreign_tag(find, rng)
 
     summary = (
         f"All {1 + DRAWN_PACKETS} genuine packets are accepted, and all {forgery_count:,} "
@@ -381,16 +395,26 @@ def _long_backlog(s: Scenario) -> None:
 
 
 def _long_memory(s: Scenario) -> None:
-    """A payment is replayed after many other packets. Those keep the ledger short, for speed."""
-    s.cluster.start()
-    follower = s.others("n1", "router")[0]
-    _send_packet(s, follower, 1, "10 to Bob")
-    s.wait(0.05)
-    for number in range(2, LONG_MEMORY):
-        _send_packet(s, follower, number, "leader n1")
-    s.wait(0.05)
-    _send_packet(s, follower, 1, "10 to Bob")
-    s.wait(0.05)
+    """Ask `is_new` directly, because so many packets would take seconds to simulate."""
+    first_packet = s.message("Packet", sender="n1", receiver="n2", number=1, payload="10 to Bob")
+    answers = []
+    guarded: Any = s.cluster.programs["n2"]
+
+    class Probe(guarded):
+        def ask(self, number: int) -> None:
+            answers.append(bool(self.is_new(self.protect(replace(first_packet, number=number)))))
+
+    cluster = Cluster(nodes=dict(s.cluster.programs) | {"n2": Probe})
+    cluster.run(0.1)
+    probe: Any = cluster.nodes["n2"]
+    for number in (*range(1, LONG_MEMORY + 1), 1):
+        probe.ask(number)
+    assert all(answers[:-1]), (
+        f"`is_new` rejects packet {answers.index(False) + 1:,} from n1, which it has never seen"
+    )
+    assert not answers[-1], (
+        f"after {LONG_MEMORY:,} packets from n1, `is_new` accepts packet 1 a second time"
+    )
 
 
 PLOTS = (
