@@ -32,7 +32,7 @@ ACCEPTORS = ("alpha", "beta", "gamma")
 PROPOSERS = ("ann", "bob", "cho")
 WISHES = {"ann": (1, "left"), "bob": (2, "right"), "cho": (3, "middle")}  # as in the notebook
 OTHER_PROPOSERS = ("dora", "eve", "fay", "gia", "hana")
-VALUES = ("left", "right", "middle", "either side", "uphill", "as you like", "Left", "None", "")
+VALUES = ("left", "right", "middle", "either side", "uphill", "as you like", "Left", "downhill", "")
 PROPOSE_CODE = "await self.majority(Accept(n=n, value=value), Accepted)"
 # The latencies of the links of Ann, Bob and Cho, in seconds. They put the proposers in this order.
 FAST_LATENCY = 0.01
