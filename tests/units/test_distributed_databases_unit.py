@@ -315,10 +315,19 @@ RARELY_WRONG = [
     ("in true order", SHARES_A_COUNTER, "too short"),
     ("in true order", STAMP.format(timestamp="latest", wait="min(latest - earliest, 10)"), "Then"),
 ]
+LOOKS_VERY_OFTEN = """
+class OrderedShard(Shard):
+    async def timestamp(self):
+        t = self.truetime().latest
+        while self.truetime().earliest <= t:
+            await self.sleep(0.0001)
+        return t
+"""
 OTHER_STYLES = [
     ("any office", REMEMBERS_ABORTS.format(aborts="self.aborts", holder="name")),
     ("in true order", STAMP.format(timestamp="latest", wait="1.1 * (latest - earliest)")),
     ("in true order", STAMP.format(timestamp="latest", wait="latest - earliest")),
+    ("in true order", LOOKS_VERY_OFTEN),
 ]
 
 
@@ -334,7 +343,7 @@ def test_an_answer_that_fits_only_the_storys_data_is_rejected(step, code, expect
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
-    ("step", "code"), every_nth(3, OTHER_STYLES), ids=lambda value: value[-30:]
+    ("step", "code"), every_nth(4, OTHER_STYLES), ids=lambda value: value[-30:]
 )
 def test_a_correct_answer_in_another_style_passes(step, code):
     card = judge("distributed-databases", step, code)

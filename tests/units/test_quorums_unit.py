@@ -288,12 +288,45 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     assert expected in rejection("quorums", step, code)
 
 
+REPLIES_ON_A_TIMER = """
+class QuorumPhone(QuorumPhone):
+    def start(self):
+        self._open = []
+        self.every(0.1, self.finish)
+
+    async def newest(self):
+        shown = asyncio.Event()
+        self._open.append((asyncio.create_task(super().newest()), shown))
+        read = self._open[-1][0]
+        await shown.wait()
+        return read.result()
+
+    def finish(self):
+        for read, shown in self._open:
+            if read.done():
+                shown.set()
+        self._open = [(read, shown) for read, shown in self._open if not read.done()]
+"""
+READS_AGAIN_AFTER_WRITING = """
+class LinearizablePhone(QuorumPhone):
+    async def newest(self):
+        while True:
+            gates = await self.ask(3, Read())
+            best = max(gates, key=lambda g: g.version)
+            if all(g.version == best.version for g in gates):
+                return best
+            await self.ask(3, best)
+"""
+
+
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code"),
     [
         in_audit("write back", READS_UNTIL_ALL_AGREE),
         in_audit("ask enough", POLLS_FOR_REPLIES),
+        in_audit("ask enough", REPLIES_ON_A_TIMER),
+        in_audit("write back", READS_AGAIN_AFTER_WRITING),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -509,6 +509,7 @@ STEPS = (
             scenario=alternating_writes,
             rules=(externally_consistent, no_contact, short_wait, all_answered),
             roles=dict.fromkeys(EPSILONS, "OrderedShard"),
+            steps=200_000,  # for a group with a poor clock that looks at it every 0.1 ms
             latency=FAST_LINK,  # A slower link would do some of the waiting for the learner.
         ),
         report_waits,

@@ -36,7 +36,7 @@ BORROWED_PHONES = {"Cho": "phone1", "Eve": "phone2"}
 FIRST_GATE = (1, 12)  # the version and the number with which a server starts
 CHANGES = 20  # gate changes in one run, before two servers crash
 OVERLAPPED_VERSIONS = (14, 16, 18, 20)  # Dora begins the next write while Ann is reading these
-REPLY_TIMEOUT = 10.0  # seconds that a client waits for its phone
+REPLY_TIMEOUT = 15.0  # seconds that a client waits, enough for a phone that reads again and again
 SLOW_LATENCY = 1.0  # seconds that a message takes on a slow link
 SLOWEST_LATENCY = 1.3  # more than on any link over which a later cell lets a `QuorumPhone` read
 FAR_LATENCY = 30.0  # Eve's links, which outlast every timeout with which a phone is quick enough
@@ -108,7 +108,7 @@ def _announce(s: Scenario, gate: dict[str, Any]) -> list[str]:
 def _stall_read(s: Scenario, after: float) -> None:
     """Eve reads. After some seconds, her phone's messages are held up for a week.
 
-    The phone is paused meanwhile, so that the week costs nothing even if the phone polls.
+    The phones are paused meanwhile, so that the week costs nothing even if they poll.
     """
     phone = _phone_of("Eve")
     read = s.invoke("Eve", phone, "Read", timeout=2 * WEEK)
@@ -116,7 +116,7 @@ def _stall_read(s: Scenario, after: float) -> None:
         return
     for message in s.in_flight(where=lambda sent: phone in (sent.sender, sent.receiver)):
         s.delay(message, WEEK)
-    s.pause(phone, seconds=WEEK)
+    s.pause(*PHONES.values(), seconds=WEEK)
     s.wait_until(
         lambda: read.completed, EVES_TIMEOUT, expecting="Eve's phone replies", waiting=["Eve"]
     )
