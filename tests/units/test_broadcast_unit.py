@@ -307,6 +307,14 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     assert expected in rejection("broadcast", step, code)
 
 
+LOOKS_ON_A_TIMER = """
+class Ordered(Ordered):
+    def start(self):
+        super().start()
+        self.every(5.0, self.deliver_stable)
+"""
+
+
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code"),
@@ -318,6 +326,7 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
         ),
         in_audit("leave nobody out", RELAYS_FROM_AN_OUTBOX),
         in_audit("confuse Cleo", SLOWS_CLEO_DOWN),
+        in_audit("one order", LOOKS_ON_A_TIMER),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -262,10 +262,20 @@ RARELY_WRONG = [
         "is confirmed, and then",
     ),
 ]
+HAS_A_REPEATING_TIMER = """
+class Guarded(Guarded):
+    def start(self):
+        super().start()
+        self.every(1.0, self.look)
+
+    def look(self):
+        self.is_warm = self.price is not None
+"""
 OTHER_STYLES = [
     guard(
         miss=COUNT, forget="self.floor = self.mark", accept="msg.token > getattr(self, 'floor', 0)"
     ),
+    ("guard the cache", HAS_A_REPEATING_TIMER),
 ]
 
 

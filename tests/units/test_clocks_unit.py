@@ -231,12 +231,24 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     assert expected in rejection("clocks", step, code)
 
 
+HAS_A_REPEATING_TIMER = """
+class Sharing(Sharing):
+    def start(self):
+        super().start()
+        self.every(1.0, self.count_versions)
+
+    def count_versions(self):
+        self.has_conflict = len(self.notes) > 1
+"""
+
+
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code"),
     [
         ("numbers", BIG_STEPS),
         ("seen", FILTERS_THE_SCREEN),
+        in_audit("seen", HAS_A_REPEATING_TIMER),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -353,6 +353,17 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     assert expected in rejection("consistency", step, code)
 
 
+HAS_A_REPEATING_TIMER = """
+class ConvergingCity(ConvergingCity):
+    def start(self):
+        super().start()
+        self.every(0.05, self.count_notes)
+
+    def count_notes(self):
+        self.note_count = len(self.notes)
+"""
+
+
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code"),
@@ -364,6 +375,7 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
         in_audit("fast reads", LOCAL.format(BUSY_WRITE, "while self.busy: await self.sleep(0.01)")),
         in_audit("fresh", SESSION.format(waits(BEHIND, sleep="0.01 * 2**tries"))),
         in_audit("agree", KEEPS.format("note.time >= time")),
+        in_audit("agree", HAS_A_REPEATING_TIMER),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

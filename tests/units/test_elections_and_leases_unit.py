@@ -205,9 +205,38 @@ RARELY_WRONG = [
     ("fence off", REPLIES_TO_ANOTHER_REQUEST, "but the reply has"),
     ("fence off", CLEARS_THE_LIST_ON_FETCH, "disappears"),
 ]
+HAS_A_REPEATING_TIMER = """
+class Fenced(Trusting):
+    def start(self):
+        super().start()
+        self.highest = 0
+        self.rejected = 0
+        self.every(1.0, self.report)
+
+    def report(self):
+        self.note(f"{self.rejected} rejected")
+
+    def admit(self, msg):
+        if msg.token < self.highest:
+            self.rejected += 1
+            return False
+        self.highest = msg.token
+        return True
+
+    @on(Fetch)
+    def fetch(self, msg, sender):
+        if self.admit(msg):
+            return super().fetch(msg, sender)
+
+    @on(Store)
+    def store(self, msg, sender):
+        if self.admit(msg):
+            return super().store(msg, sender)
+"""
 OTHER_STYLES = [
     ("fence off", FENCED.format(NEWEST)),
     ("rush hour", SLOWS_ONE_DIRECTION),
+    ("fence off", HAS_A_REPEATING_TIMER),
 ]
 
 

@@ -318,11 +318,21 @@ RARELY_WRONG = [
     ("make them collide", SHARES_A_ROW_FOR_AN_HOUR, "nobody is in the hospital"),
     (*in_order("sorted([source, target], key=lambda bank: bank[:32])"), "is stuck"),
 ]
+POLLS_FOR_ITS_TRANSFER = """
+import asyncio
+
+class Orderly(Orderly):
+    async def move(self, source, target):
+        transfer = asyncio.create_task(super().move(source, target))
+        while not transfer.done():
+            await self.sleep(0.1)
+"""
 OTHER_STYLES = [
     ("one at a time", QUEUE.format("self._queue")),
     in_order("sorted([source, target], reverse=True)"),
     ("one at a time", POLLS_SLOWLY),
     ("no deadlock", UNLOCKS_EARLY),
+    ("no deadlock", POLLS_FOR_ITS_TRANSFER),
 ]
 
 

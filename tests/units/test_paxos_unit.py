@@ -278,10 +278,39 @@ RARELY_WRONG = [
     ("keep a promise", PROMISES_FOR_A_DAY, "and then"),
     ("keep a promise", REFUSES_A_LEAP, "does not reply"),
 ]
+ASKS_AGAIN_ON_A_TIMER = """
+class Asking(Asking):
+    async def start(self):
+        self.question = None
+        self.every(0.5, self.ask_again)
+        await super().start()
+
+    async def majority(self, question, kind):
+        self.question = question
+        answers = await super().majority(question, kind)
+        self.question = None
+        return answers
+
+    def ask_again(self):
+        for acceptor in ACCEPTORS:
+            if self.question is not None and acceptor not in self.answers:
+                self.send(acceptor, self.question)
+"""
+HAS_A_REPEATING_TIMER = """
+class Faithful(Faithful):
+    def start(self):
+        super().start()
+        self.every(1.0, self.look)
+
+    def look(self):
+        self.is_bound = self.promised > self.accepted_n
+"""
 OTHER_STYLES = [
     asking("reports[-1][1]"),
     ("keep a promise", FAITHFUL.format(HIGHER, NOT_LOWER)),
     ("ask first", REPEATS_ITS_REQUESTS),
+    ("ask first", ASKS_AGAIN_ON_A_TIMER),
+    ("keep a promise", HAS_A_REPEATING_TIMER),
 ]
 
 

@@ -159,8 +159,33 @@ RARELY_WRONG = [
     ),
     in_audit("one vote each", IGNORES_LATE_VOTES, "did not become leader"),
 ]
+ASKS_AGAIN_ON_A_TIMER = """
+class Voter(Candidate):
+    def start(self):
+        super().start()
+        self.every(0.05, self.ask_again)
+
+    def ask_again(self):
+        if self.role == "candidate":
+            for peer in self.peers:
+                if peer not in self.votes:
+                    self.send(peer, RequestVote())
+
+    @on(RequestVote)
+    def asked(self, msg, sender):
+        if self.voted_for in (None, sender):
+            self.voted_for = sender
+            self.send(sender, Vote())
+
+    @on(Vote)
+    def counted(self, msg, sender):
+        self.votes |= {sender}
+        if self.role == "candidate" and 2 * len(self.votes) > len(self.peers) + 1:
+            self.role = "leader"
+"""
 OTHER_STYLES = [
     ("one vote each", VOTER.format("self.voted_for in (None, sender)")),
+    ("one vote each", ASKS_AGAIN_ON_A_TIMER),
 ]
 
 

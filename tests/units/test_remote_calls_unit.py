@@ -267,6 +267,25 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     assert expected in rejection("remote-calls", step, code)
 
 
+HAS_A_REPEATING_TIMER = """
+class DeduplicatingShop(Shop):
+    def start(self):
+        super().start()
+        self.replies = {}
+        self.every(1.0, self.save)
+
+    def save(self):
+        self.disk["numbers"] = list(self.replies)
+
+    @on(Order)
+    def order(self, msg, sender):
+        key = (sender, msg.number)
+        if key not in self.replies:
+            self.replies[key] = super().order(msg, sender)
+        return self.replies[key]
+"""
+
+
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code"),
@@ -274,6 +293,7 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
         in_audit("once", LAST_NUMBER.format(">")),
         ("bills", ONE_DRINK_AT_A_TIME),
         in_audit("retry", BACKS_OFF),
+        in_audit("once", HAS_A_REPEATING_TIMER),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

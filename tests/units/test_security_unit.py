@@ -249,11 +249,21 @@ def make_tag(key, p):
     data = repr([p.sender, p.receiver, p.number, p.payload]).encode()
     return "".join(hmac.new(key, data, name).hexdigest() for name in ("sha256", "sha512"))
 """
+HAS_A_REPEATING_TIMER = """
+class Guarded(Guarded):
+    def start(self):
+        super().start()
+        self.every(1.0, self.look)
+
+    def look(self):
+        self.is_attacked = self.rejected > 0
+"""
 OTHER_STYLES = [
     in_audit("authenticate", TAGS_IN_A_GENERATOR),
     in_audit("reject replays", one_key_each()),
     ("authenticate", tag("p.payload, p.number.to_bytes(4), p.sender + '>' + p.receiver")),
     ("reject replays", HIGHEST_AND_GAPS),
+    in_audit("reject replays", HAS_A_REPEATING_TIMER),
 ]
 
 

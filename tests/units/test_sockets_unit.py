@@ -278,6 +278,27 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
     assert expected in rejection("sockets", step, code)
 
 
+DELIVERS_ON_A_TIMER = """
+class FifoChat(Chat):
+    def start(self):
+        super().start()
+        self.buffer = []
+        self.expected = 0
+        self.every(0.01, self.flush)
+
+    @on(Word)
+    def word(self, msg, sender):
+        self.buffer.append(msg)
+
+    def flush(self):
+        for word in sorted(self.buffer, key=lambda w: w.number):
+            if word.number == self.expected:
+                self.heard.append(word.text)
+                self.expected += 1
+        self.buffer = [w for w in self.buffer if w.number >= self.expected]
+"""
+
+
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code"),
@@ -285,6 +306,7 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
         ("frames", READS_IN_A_LOOP),
         ("order", WAITS_FOR_ITS_TURN),
         in_audit("order", DELIVERS_RECURSIVELY),
+        in_audit("order", DELIVERS_ON_A_TIMER),
     ],
     ids=lambda value: "code" if "\n" in value else value,
 )

@@ -345,9 +345,21 @@ def uneven_links(s: Scenario) -> None:
         for phone in s.others()[:3]:
             post(s, phone, f"seat {seat} for {phone}")
             s.wait(s.random.choice([0.0, 0.0, 0.2]))
-        s.wait(10 * slow_latency if is_story else s.random.choice([0.1, 10 * slow_latency]))
+        if is_story or s.random.choice([False, True]):
+            _settle(s, slow_latency)
+        else:
+            s.wait(0.1)
     post(s, s.random.choice(s.nodes()), "Sold out")
-    s.wait(10 * slow_latency)
+    _settle(s, slow_latency)
+
+
+def _settle(s: Scenario, slow_latency: float) -> None:
+    """Let the posts and their acknowledgements arrive. The phones pause during long delays."""
+    if slow_latency == FORTY_DAYS:
+        for _ in ("posts", "acknowledgements"):
+            s.wait(SLOW_LATENCY)
+            s.pause(*s.nodes(), seconds=FORTY_DAYS)
+    s.wait(SETTLE_TIME)
 
 
 total_order = Rule("Total order", "All phones deliver the posts in the same order.")

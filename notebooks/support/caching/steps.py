@@ -114,8 +114,17 @@ def read_twice(s: Scenario, delay: float = LATENCY) -> None:
     """End a run with a read that nothing disturbs, and one that must therefore hit."""
     s.cluster.link("store", "web3", latency=delay, one_way=True)
     for _ in range(2):
-        s.call("Eve", "web3", "Read", timeout=delay + 3.0)
+        _read_slowly(s, delay)
         s.wait(0.1)
+
+
+def _read_slowly(s: Scenario, delay: float) -> None:
+    """Eve reads. The cache is paused for most of a long miss, in case its timers repeat."""
+    read = s.invoke("Eve", "web3", "Read", timeout=delay + 3.0)
+    s.wait_until(lambda: read.completed, 1.0, may_time_out="the store is far away")
+    if not read.completed and delay == LONG_DELAY:
+        s.pause("cache", seconds=delay - 2.0)
+    s.wait_until(lambda: read.completed, 5.0, may_time_out="a rule reports that")
 
 
 def _late_fill(s: Scenario, ann_delay: float, bob_delay: float | None) -> None:
@@ -156,7 +165,8 @@ def _many_late_fills(s: Scenario, writes: int) -> None:
         s.wait(0.1)
         if remaining_writes:
             _write_any_price(s)
-    s.wait(s.random.choice([0.0, LONG_DELAY]))
+    if s.random.choice([False, True]):
+        s.pause("cache", seconds=LONG_DELAY)
     replies = s.in_flight("Price")
     for reply in s.random.sample(replies, len(replies)):
         s.deliver(reply)

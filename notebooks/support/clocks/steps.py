@@ -130,7 +130,8 @@ def _write_at_random(s: Scenario, authors: Sequence[str], moment_count: int) -> 
         people = s.random.sample(authors, s.random.choice([1, 1, 2, len(authors)]))
         changes = [(person, s.random.choice([*GROCERIES, CLEARED])) for person in people]
         write(s.cluster, *changes, run_seconds=s.random.choice([0.1, 0.1, SETTLE_TIME]))
-    s.wait(YEAR)  # The phones must still know all these changes when the next one comes.
+    s.wait(2 * SLOW_LATENCY)
+    s.pause(*s.nodes(), seconds=YEAR)  # They must still know all these changes afterwards.
     write(s.cluster, (authors[0], "bread"), run_seconds=2 * SLOW_LATENCY)
 
 

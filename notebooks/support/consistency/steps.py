@@ -337,8 +337,17 @@ def many_writes(s: Scenario) -> None:
         pause = s.random.choice([INSTANT, 0.02, longest_delay / 5])
         for dish in s.random.choices(dishes, k=s.random.randint(2, 6)):
             s.invoke(s.idle_client(), s.random.choice(CITIES), "Write", key=key, value=dish)
-            s.wait(pause)
-    s.wait(2 * longest_delay)
+            _wait_cheaply(s, pause)
+    _wait_cheaply(s, longest_delay)
+    _wait_cheaply(s, longest_delay)  # A replica may pass a note on.
+
+
+def _wait_cheaply(s: Scenario, seconds: float) -> None:
+    """Pause the replicas for most of a long wait, in case their timers repeat."""
+    if seconds > MAX_REPLICATION_DELAY:
+        s.wait(REPLY_TIME)
+        s.pause(*CITIES, seconds=seconds)
+    s.wait(min(seconds, MAX_REPLICATION_DELAY))
 
 
 def values_of(past: Past, key: str) -> list[Any]:

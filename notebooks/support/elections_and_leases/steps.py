@@ -202,7 +202,8 @@ def _any_leases(s: Scenario, pause: float) -> None:
         lease = s.random.choice(leases[:3])
         if next(lease, "over") == "over":
             leases.remove(lease)
-        s.wait(s.random.choice([0.0, pause]))
+        if seconds := s.random.choice([0.0, pause]):
+            s.pause("storage", seconds=seconds)
 
 
 def late_requests(s: Scenario) -> None:

@@ -243,7 +243,7 @@ def opposite_transfers(s: Scenario) -> None:
     start_transfers(s, transfers)
     s.wait(10.0)
     if not is_story:
-        s.pause(*transfers, seconds=LONG_PAUSE)
+        s.pause(*s.running(), seconds=LONG_PAUSE)
         s.wait(0.01)
         # If a client asks for two locks at once, either request may arrive first.
         for lock in s.in_flight("Lock"):
@@ -286,7 +286,8 @@ def _stall_a_later_request(s: Scenario, banks: Sequence[str]) -> None:
     sends = s.sends(s.draw(stalled_request=("Lock", "Read", "Euros", "Unlock")))
     _wait_for_transfers(s, sends, 1.0)
     if sends():
-        s.pause(*banks, seconds=LONG_PAUSE)  # All, because those with a waiting client poll.
+        s.pause(*s.running(), seconds=LONG_PAUSE)  # All, because any of them may poll.
+        s.pause(*banks, seconds=0.01)  # The clients' overdue timers expire first.
 
 
 two_phases = Rule(

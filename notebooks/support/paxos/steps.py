@@ -41,8 +41,8 @@ SLOWEST_LATENCY = 1.0
 # For each run of the story: the acceptor that Bob misses, and whether Alpha is the last to reply to
 # Cho. With None or "slow", a run draws its proposals.
 STORIES = ((None, False), ("alpha", False), ("gamma", False), ("alpha", True), *[None] * 26, "slow")
-# In the slow run, each phase of the last proposer stalls for so many seconds. She is paused for the
-# second time, which therefore costs nothing even if she repeats her requests.
+# In the slow run, each phase of the last proposer stalls for so many seconds. Everybody is paused
+# for the second time, which therefore costs nothing even if proposers repeat their requests.
 STALL = 100.0
 LONG_PAUSE = 30 * 86400.0  # outlasts any timeout
 # The runs that check an acceptor. One of them is scripted, because random latencies rarely let an
@@ -89,7 +89,7 @@ def _stall(s: Scenario, proposer: str) -> None:
     """Hold back a proposer's messages for longer than she would wait, if she had a timeout."""
     s.cluster.link(proposer, clog=True)
     s.wait(STALL)
-    s.pause(proposer, seconds=LONG_PAUSE)
+    s.pause(*s.running(), seconds=LONG_PAUSE)
     s.wait(FAST_LATENCY)
     s.cluster.link(proposer, clog=False)
 
@@ -157,7 +157,8 @@ def _any_requests(s: Scenario, acceptor: str, pause: float) -> None:
     for position in sorted(range(len(requests)), key=delays.__getitem__):
         client, request = requests[position]
         s.call(client, acceptor, request, timeout=0.1)
-        s.wait(s.random.choice([0.0, pause]))
+        if seconds := s.random.choice([0.0, pause]):
+            s.pause(*s.running(), seconds=seconds)
 
 
 def _accept_without_prepare(s: Scenario) -> None:

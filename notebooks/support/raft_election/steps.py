@@ -62,7 +62,10 @@ def _slow_rivals(s: Scenario) -> None:
     s.wait(0.01)
     for rival in rivals:
         s.cluster.expire_timer(rival)
-    s.wait(2 * max(RIVALS_LATENCIES))
+    s.wait(1.5)
+    for _ in ("requests", "votes"):  # The servers wake up shortly before the slowest ones arrive.
+        s.pause(*s.nodes(), seconds=WEEK - 2.0)
+        s.wait(2.0)
 
 
 def voters(past: Past, node: str) -> set[str]:

@@ -91,7 +91,10 @@ def bad_line(s: Scenario) -> None:
     else:
         s.cluster.keep_messages()
         for _ in range(LATE_COPIES):
-            s.wait(s.random.choice([0.5, 0.5, TEN_YEARS]))
+            if s.random.choice([False, False, True]):
+                s.wait(CALM_SECONDS)
+                s.pause(*s.nodes(), seconds=TEN_YEARS)
+            s.wait(0.5)
             if sent_count := len(Past.of(s.cluster.trace).received("shop")):
                 age = s.random.choice([sent_count, s.random.randint(1, sent_count)])
                 s.cluster.redeliver("ann", "shop", number=age)

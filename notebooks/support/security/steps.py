@@ -334,7 +334,9 @@ def _lead(s: Scenario, leader: str, payment_count: int) -> None:
         if s.random.random() < 0.1:
             s.restart(s.random.choice(followers))
 
-    s.wait(DECADE + 1.0)
+    s.wait(1.0)
+    s.pause(*s.nodes(), seconds=DECADE)
+    s.wait(1.0)
     s.restart(s.random.choice(followers))
     for event in s.cluster.trace.select("send", node=leader):
         if event.peer == "router":

@@ -291,7 +291,7 @@ def _make_long_speech(s: Scenario) -> None:
     for position in range(1, BACKLOG + 1):
         _say(s, len(WORDS) + position)
     s.wait(0.05)
-    s.pause("n2", seconds=YEAR)
+    s.pause(*s.nodes(), seconds=YEAR)
     s.wait(5.0)
 
 
