@@ -11,7 +11,7 @@ from labkit.checkers.runs.steps import kind_of
 from labkit.cluster import Cluster
 from labkit.engine.data.given_names import written_name
 from labkit.engine.data.tracebacks import definition_of, enclosing_loops, label_of, stack_in
-from labkit.engine.trace.descriptions import describe
+from labkit.engine.trace.descriptions import count_of, describe
 from labkit.engine.trace.trace import Event, Trace
 
 PROPERTY = "Bounded work"  # the title of the rule that a run violates by exceeding its budget
@@ -26,6 +26,8 @@ MAX_CPU_SECONDS_PER_STEP = 1.0  # in every judge, and more on a slow machine
 TIMER_THRESHOLD = 10
 # A message storm is reported at its 100th message, so that the replay need not show all of it.
 STORM_THRESHOLD = 100
+# Messages are blamed only if there are more than this many for each step of the run.
+MIN_STORM_SHARE = 0.02
 
 
 def safety_violation(
@@ -45,6 +47,7 @@ def runaway(cluster: Cluster, steps: int) -> Violation:
         _endless_loop(cluster)
         or _multiplying_timer(cluster)
         or _timer_without_delay(cluster)
+        or _busy_waiting(cluster)
         or _message_storm(cluster.trace)
     )
     if cluster.endless or cluster.loop.steps_taken < steps:
@@ -145,20 +148,48 @@ def _describe_timer(cluster: Cluster, node: str, name: str) -> str:
     return f"`{name}` (line {definition.line} of {label_of(definition.file)})"
 
 
+def _busy_waiting(cluster: Cluster) -> Violation | None:
+    """Detect a run in which the messages account for only a small share of the steps."""
+    trace = cluster.trace
+    send_count = sum(1 for _ in trace.select("send"))
+    if send_count > MIN_STORM_SHARE * cluster.loop.steps_taken:
+        return None
+    if violation := _frequent_timer(cluster):
+        return violation
+    last_event = trace[len(trace) - 1]  # The trace does not record the end of a sleep.
+    return Violation(
+        property=PROPERTY,
+        message=(
+            f"the nodes wake up again and again, but send {count_of(send_count, 'message')} "
+            f"within {trace.now:.2f} s"
+        ),
+        hint="Does a loop `sleep` for a very short time? Let it sleep for longer",
+        seq=last_event.seq,
+        time=trace.now,
+        evidence=[cite(last_event, describe(last_event, trace))],
+    )
+
+
+def _frequent_timer(cluster: Cluster) -> Violation | None:
+    """Name the timer that has fired most often, if timers account for most of the steps."""
+    firings = list(cluster.trace.select("timer"))
+    if 2 * len(firings) <= cluster.loop.steps_taken:
+        return None
+    counts = Counter((str(event.node), str(event.data)) for event in firings)
+    (node, name), count = counts.most_common(1)[0]
+    own_firings = [event for event in firings if (event.node, event.data) == (node, name)]
+    event = own_firings[:STORM_THRESHOLD][-1]
+    message = (
+        f"{node}'s timer {_describe_timer(cluster, node, name)} fired {count:,} times within "
+        f"{cluster.trace.now:.2f} s"
+    )
+    evidence = [cite(event, f"{node}'s timer {name} fires")]
+    return _violation_at(event, message, evidence, "Give it a longer delay, or cancel it when idle")
+
+
 def _message_storm(trace: Trace) -> Violation:
     """Blame the class of message that one node has sent most often."""
     send_counts = Counter((str(event.node), kind_of(event.data)) for event in trace.select("send"))
-    if not send_counts:
-        message = "the cluster runs endlessly without sending any messages"
-        last_event = trace[len(trace) - 1]
-        return Violation(
-            property=PROPERTY,
-            message=message,
-            seq=last_event.seq,
-            time=trace.now,
-            evidence=[cite(last_event, describe(last_event, trace))],
-        )
-
     (node, kind), send_count = send_counts.most_common(1)[0]
     sends = [event for event in trace.select("send", node=node) if kind_of(event.data) == kind]
     event = sends[:STORM_THRESHOLD][-1]

@@ -34,6 +34,18 @@ PROGRAMS = {
         "heartbeat(self):\n        self.look()",
         "has 10 timers `look`",
     ),
+    "a timer with a tiny delay": (
+        "    def start(self):",
+        "    def look(self):\n        pass\n\n    def start(self):\n"
+        "        self.every(0.00001, self.look)",
+        "'s timer `look` (line ",
+    ),
+    "a loop with a tiny sleep": (
+        "    def heartbeat(self):",
+        "    async def heartbeat(self):\n        while True:\n"
+        "            await self.sleep(0.000001)\n\n    def unused(self):",
+        "the nodes wake up again and again, but send ",
+    ),
     "a forgotten await": (
         "    def heartbeat(self):",
         "    async def heartbeat(self):\n        while True:\n            "
