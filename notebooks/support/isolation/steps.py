@@ -388,7 +388,7 @@ def _late_commit(s: Scenario, latecomer: str) -> None:
     s.cluster.link(latecomer, "roster", clog=True)
     if commit := s.wait_until(s.sends("Commit"), 1.0, may_time_out="a rule says why"):
         s.delay(commit, LONG_PAUSE + 10.0)
-    s.wait(LONG_PAUSE)
+    s.pause(*s.nodes(), seconds=LONG_PAUSE)
     s.cluster.link(latecomer, "roster", clog=False)
 
 
