@@ -12,7 +12,7 @@ from contextlib import suppress
 from random import Random
 from typing import Any
 
-from labkit import Cluster, Trace, on
+from labkit import Cluster, Operation, Trace, on
 from labkit.authoring import (
     Call,
     Evidence,
@@ -30,7 +30,6 @@ from labkit.authoring import (
     describe_call,
     describe_value,
 )
-from labkit.client import Operation
 from labkit.explore import Activity, Crashes, Delays, MessageLoss, Partitions, SystemModel
 
 from .kafka import BROKERS, Assignment, BaseBroker, Produce, Record, Stored, kafka

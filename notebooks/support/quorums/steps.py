@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from itertools import combinations, count, islice
 from typing import Any
 
-from labkit import Trace
+from labkit import Operation, Trace
 from labkit.authoring import (
     Call,
     Part,
@@ -25,7 +25,6 @@ from labkit.authoring import (
     describe_call,
     describe_step,
 )
-from labkit.client import Operation
 
 from .challenges import describe_reads
 
