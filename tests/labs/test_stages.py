@@ -2,7 +2,7 @@
 
 A lab's `stages/1.diff`, `stages/2.diff`, ... lead from its starter to its answer, in turn.
 
-The lab's hours are derived from them. The last and every eighth are judged, and in the audit all.
+The lab's hours are derived from them. The last and a sample are judged, and in the audit all.
 """
 
 import base64
@@ -108,14 +108,14 @@ def test_the_edits_are_small_and_give_the_hours(lab: str) -> None:
     assert COURSE.lab(lab).hours == (hours, 2 * hours)
 
 
-@pytest.mark.parametrize(("lab", "stage"), every_nth(8, STAGES))
+@pytest.mark.parametrize(("lab", "stage"), every_nth(16, STAGES))
 def test_a_stage_fails_before_its_edit_and_passes_after_it(lab: str, stage: int) -> None:
     assert judge(lab, stage, program_after(lab, stage - 1)).failed_parts
     result = judge(lab, stage, program_after(lab, stage))
     assert result.passed, result_text(result)
 
 
-@pytest.mark.parametrize(("lab", "stage"), SKIPS)
+@pytest.mark.parametrize(("lab", "stage"), every_nth(4, SKIPS))
 def test_the_stage_after_an_offered_skip_can_be_passed_without_it(lab: str, stage: int) -> None:
     program = program_that_skips(lab, stage)
     assert judge(lab, stage, program).failed_parts

@@ -22,17 +22,17 @@ def correct_programs_and_runs() -> Iterator[object]:
     programs = [(lab, name) for lab in LABS for name in lab_suite(lab).correct]
     # Each solved notebook checks its lab's reference, which for a lab with stages is in the audit.
     other_designs = [(lab, name, 1) for lab, name in programs if name != REFERENCE]
-    yield from every_nth(5, other_designs)
+    yield from every_nth(10, other_designs)
     yield from (in_audit(lab, name, 3) for lab, name in programs)
 
 
 def wrong_programs() -> Iterator[object]:
-    """Yield all mutants and cheats. The first of either kind in each lab runs outside the audit."""
+    """Yield all mutants and cheats. Each lab's first mutant always runs, and so do a few cheats."""
     for lab in LABS:
-        suite = lab_suite(lab)
-        for first_name, *other_names in (suite.mutants, suite.cheats):
-            yield lab, first_name
-            yield from (in_audit(lab, name) for name in other_names)
+        first_name, *other_names = lab_suite(lab).mutants
+        yield lab, first_name
+        yield from (in_audit(lab, name) for name in other_names)
+    yield from every_nth(20, [(lab, name) for lab in LABS for name in lab_suite(lab).cheats])
 
 
 @pytest.mark.parametrize("lab", LABS)
@@ -90,7 +90,7 @@ def test_a_simulated_lab_ends_with_an_adversary(lab: str) -> None:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("lab", every_nth(5, LABS))
+@pytest.mark.parametrize("lab", every_nth(10, LABS))
 def test_the_scenarios_of_a_lab_stay_within_its_model(lab: str) -> None:
     assert not [
         one for one in outcomes(lab_suite(lab), REFERENCE, range(1, 2), depth=0.4) if one.failures

@@ -59,6 +59,7 @@ def notebook_with(lab: Lab, answer: str) -> str:
     return json.dumps(notebook | {"cells": [*given, answer_cell]})
 
 
+@pytest.mark.audit  # On Linux, test_readme_commands.py and test_unsafe.py take these steps.
 def test_three_students_get_their_marks_into_the_upload(tmp_path: Path) -> None:
     folder = tmp_path / "Zoë's 课程"
     labkit("course", "new", folder.name, "--stock", "--lab", LAB, folder=tmp_path)

@@ -19,7 +19,7 @@ from nbclient import NotebookClient  # JupyterLab depends on it
 
 from labkit.catalog import Course, read_course
 from labkit.catalog.cells import has_solution
-from tests.harness.audit import in_audit, sampled
+from tests.harness.audit import in_audit
 
 REPOSITORY = Path(__file__).parents[2]
 CELL_TIMEOUT = 180  # seconds
@@ -69,7 +69,8 @@ def learners_course(subprocesses: None, tmp_path_factory: pytest.TempPathFactory
     return read_course(home / name)
 
 
-@pytest.mark.parametrize("name", sampled(UNITS, always=["welcome"]))
+@pytest.mark.audit  # tests/end_to_end runs the first unit.
+@pytest.mark.parametrize("name", UNITS)
 def test_a_unit_runs_without_an_error(learners_course: Course, name: str) -> None:
     (path,) = [unit.notebook for unit in learners_course.units if unit.name == name]
     run_all(nbformat.read(path, as_version=4), path.parent)

@@ -160,12 +160,11 @@ def test_every_animation_can_be_read(
     assert not problems, "`python -m bench.strips` shows these:\n" + "\n".join(problems)
 
 
-# tests/end_to_end runs the first unit, and building the site runs two more. The project differs
-# most from its solved notebook: it hands out a program with a bug. The playground has no solved
-# notebook at all.
+# tests/end_to_end runs the first unit, and building the site runs two more. The playground has no
+# solved notebook at all.
 @pytest.mark.usefixtures("subprocesses")
 @pytest.mark.notebook
-@pytest.mark.parametrize("unit", sampled(list(LEARNERS)[1:], always=["project", "playground"]))
+@pytest.mark.parametrize("unit", sampled(list(LEARNERS)[1:], always=["playground"]))
 def test_run_all_in_a_learners_copy_gives_no_error(unit: str) -> None:
     executed = execute(LEARNERS[unit])
     assert not complaints(executed)

@@ -12,7 +12,6 @@ import pytest
 from playwright.sync_api import Browser, BrowserContext, Page, Request, expect
 
 from labkit.catalog import cells, read_course
-from tests.harness.audit import in_audit
 from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
 from tests.harness.challenge_page import ChallengePage
 from tests.harness.courses import labkit, snapshot
@@ -321,11 +320,9 @@ def complete_the_lab(lite: Workbench) -> None:
     lite.wait_saved()
 
 
-@pytest.mark.parametrize("further_units", [[], in_audit(["01-welcome"])], ids=["sample", "all"])
-def test_units_run_to_their_end_in_pyodide_without_sockets_and_matplotlib(
-    host: Host, further_units: list[str]
-) -> None:
-    units = ["00-start", *further_units, "03-sockets", "07-clocks"]
+@pytest.mark.audit  # The learner who wins challenges runs parts of the units in Pyodide.
+def test_units_run_to_their_end_in_pyodide_without_sockets_and_matplotlib(host: Host) -> None:
+    units = ["00-start", "01-welcome", "03-sockets", "07-clocks"]
     command = ["node", Path(__file__).with_name("run_in_pyodide.mjs"), host.folder]
     command += [f"notebooks/{unit}.ipynb" for unit in units]
     done = subprocess.run(

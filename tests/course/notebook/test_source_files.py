@@ -27,6 +27,7 @@ from labkit.course.program import source_file
 from labkit.course.program.assembly import read_notebook, saved_program
 from labkit.explore.runs.repeatability import HASH_SEED
 from labkit.grade.submissions.answers import BlankAssignment
+from tests.harness.audit import every_nth
 from tests.harness.courses import labkit, replace_in
 from tests.harness.staged_lab import (
     CLASSES,
@@ -222,7 +223,7 @@ def text_of(lab: Lab) -> str:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("stock_lab", COURSE.labs, ids=lambda lab: lab.name)
+@pytest.mark.parametrize("stock_lab", every_nth(4, COURSE.labs), ids=lambda lab: lab.name)
 def test_a_stock_labs_file_is_blank_at_first_and_can_hold_the_reference(stock_lab: Lab) -> None:
     names = load(stock_lab.name).nodes
     blank = BlankAssignment(COURSE, stock_lab.name)
@@ -280,7 +281,7 @@ def new_file(lab: Lab) -> Path:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("stock_lab", COURSE.labs, ids=lambda lab: lab.name)
+@pytest.mark.parametrize("stock_lab", every_nth(4, COURSE.labs), ids=lambda lab: lab.name)
 def test_a_stock_labs_file_runs_as_a_script_and_is_untouched(stock_lab: Lab, capsys) -> None:
     file = new_file(stock_lab)
     runpy.run_path(str(file), run_name="__main__")
@@ -301,7 +302,7 @@ def test_a_stock_labs_file_runs_as_a_script_and_is_untouched(stock_lab: Lab, cap
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("stock_lab", COURSE.labs, ids=lambda lab: lab.name)
+@pytest.mark.parametrize("stock_lab", every_nth(4, COURSE.labs), ids=lambda lab: lab.name)
 def test_a_stock_labs_page_has_nothing_about_cells_and_no_dead_link(stock_lab: Lab) -> None:
     hints = "".join(hint for text in read_stage_texts(stock_lab).values() for _, hint in text.hints)
     page = terminal.write_page(stock_lab, FILE, rendered(hints))

@@ -14,7 +14,7 @@ from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
 from tests.grade.judging.test_identity import EVERYTHING, Build, Cells, home
-from tests.harness.audit import in_audit
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.faults import random_faults
 from tests.harness.suites import LABS, lab_suite
 
@@ -154,7 +154,7 @@ def test_faults_survive_json() -> None:
 
 
 @pytest.mark.usefixtures("sandbox")
-@pytest.mark.parametrize("lab", LABS)
+@pytest.mark.parametrize("lab", every_nth(3, LABS))
 @pytest.mark.parametrize("seeds", [range(1), in_audit(range(1, 7))], ids=["one", "more"])
 def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str, seeds: range) -> None:
     suite = lab_suite(lab)

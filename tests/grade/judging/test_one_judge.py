@@ -17,7 +17,7 @@ from tests.harness.suites import COURSE, LABS, lab_suite
 
 RUNS = 2  # for each part
 KINDS = ("reference", "other design", "first mutant", "second mutant", "global")
-SAMPLE = {("raft-election", "global")}
+SAMPLE = {("bully", "global")}
 CASES = [
     (lab, kind) if (lab, kind) in SAMPLE else in_audit(lab, kind) for lab in LABS for kind in KINDS
 ]
