@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from labkit import LabkitError
-from labkit.authoring.parts import Part
+from labkit.authoring.parts import Adversary, Part
 from labkit.authoring.result import ExerciseResult
 from labkit.authoring.result_view import result_text
 from labkit.authoring.variants import patched
@@ -208,13 +208,17 @@ def test_a_handout_has_the_picture_but_not_its_script_or_the_edits(tmp_path: Pat
     assert "lacks the heading `## Stage 2" in labkit("release").output
 
 
+def is_scripted(part: object) -> bool:
+    return isinstance(part, Part) and not isinstance(part, Adversary)
+
+
 @pytest.mark.audit
 @pytest.mark.timeout(600)  # It directs a long run of each program.
 @pytest.mark.parametrize("lab", STAGED_LABS)
 def test_no_program_inherits_a_drawn_line_that_names_an_attribute_which_it_lacks(lab: str):
     suite = lab_suite(lab)
     programs = [program_after(lab, stage) for stage in range(len(suite.exercise.stages) + 1)]
-    part = [part for part in suite.exercise.parts if type(part) is Part][-1]
+    part = [part for part in suite.exercise.parts if is_scripted(part)][-1]
     for program in [*programs, *suite.correct.values()]:
         trace = part.run(suite.build(program), seed=0).trace
         assert Director(trace).since()["problems"] == []
