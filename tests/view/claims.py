@@ -502,7 +502,11 @@ def _denies_an_event(trace: Trace, caption: dict[str, Any]) -> bool:
     if denied_kinds is None:
         return False
     events = (trace[seq] for seq in range(trace.count(caption["from"]), trace.count(caption["to"])))
-    return any(event.kind in denied_kinds and event.time < caption["to"] for event in events)
+    return any(
+        event.kind in denied_kinds and event.time < caption["to"]
+        for event in events
+        if event.kind != "state" or event.data  # An empty one changes nothing.
+    )
 
 
 def _instant(trace: Trace, caption: dict[str, Any]) -> Iterator[Facts]:
