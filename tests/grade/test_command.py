@@ -18,7 +18,9 @@ import psutil
 import pytest
 
 from labkit import __version__
-from labkit.grade.judging.workers import build_on_disk
+from labkit.catalog import read_course
+from labkit.grade.grades import Job
+from labkit.grade.judging.workers import SandboxSettings, build_on_disk, dask_pool
 from tests.grade import echo
 from tests.grade.course import hand_in
 from tests.grade.submissions.test_collect import zipped
@@ -208,7 +210,8 @@ def test_a_grading_that_is_killed_leaves_nothing_running(here: Path, sandbox_nam
 
 
 @pytest.mark.usefixtures("sandbox")
-def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path) -> None:
+@pytest.mark.parametrize("workers", [2, 1])  # Dask replaces it, at another address.
+def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path, workers: int) -> None:
     from distributed import LocalCluster, Security
 
     expected = a_class(4)
@@ -219,7 +222,7 @@ def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path) -> 
         for kind, suffix in (("cert", "pem"), ("key", "key"))
     }
     with LocalCluster(
-        n_workers=2,
+        n_workers=workers,
         threads_per_worker=1,
         dashboard_address=None,
         host="127.0.0.1",
@@ -231,6 +234,27 @@ def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path) -> 
         os.kill(next(nanny.pid for nanny in cluster.workers.values() if nanny.pid), signal.SIGKILL)
         assert process.wait(200) == 0, process.communicate()[1]
     assert table("score") == expected
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_a_dask_cluster_without_workers_is_awaited_once(here: Path, monkeypatch) -> None:
+    from distributed import LocalCluster
+
+    job = Job("echo", echo.notebook(echo.SOLUTION), None)
+    monkeypatch.setattr("labkit.grade.judging.workers.DASK_WORKER_TIMEOUT", 1.5)
+    with (
+        LocalCluster(
+            n_workers=1, threads_per_worker=1, dashboard_address=None, host="127.0.0.1"
+        ) as cluster,
+        dask_pool(read_course(here), SandboxSettings(), cluster.scheduler_address) as pool,
+    ):
+        cluster.scale(0)
+        wait_for(lambda: not cluster.scheduler.workers)
+        first = pool.submit(job).result()
+        monkeypatch.setattr("labkit.grade.judging.workers.DASK_WORKER_TIMEOUT", 1000.0)
+        second = pool.submit(job).result(timeout=100)
+    assert "no worker for 1.5 seconds" in first.verdict.message
+    assert first.verdict.status == second.verdict.status == "infrastructure error"
 
 
 @pytest.mark.usefixtures("sandbox")
