@@ -9,6 +9,9 @@ from labkit import Cluster, Message, Node
 from labkit.protocols import chandy_lamport
 from labkit.protocols.raft import RaftElection
 from labkit.view.director import say
+from labkit.view.director.caption import LABELS_ONLY, Caption
+from labkit.view.director.narrated_steps import Arrivals
+from labkit.view.director.pacing import CaptionContext, Pacing
 from tests.harness.audit import in_audit
 from tests.view.claims import CAPTIONS, REPORTS, false_claims, tell
 from tests.view.runs import RaftLike
@@ -93,6 +96,20 @@ def test_a_gap_in_which_messages_are_sent_in_vain_is_not_called_empty():
     captions = tell(cluster.trace)
     assert not false_claims(cluster.trace, captions)
     assert any(caption["words"][0] == "Nothing changes for {}." for caption in captions)
+
+
+@pytest.mark.parametrize("changing_step", range(4, 12))
+def test_a_long_gap_that_is_split_at_a_change_does_not_deny_it(changing_step):
+    pacing = Pacing(Arrivals(), {}, start=0.0)
+    times = [1.0 + step // 2 for step in range(20)]  # two steps in each instant
+    for step, time in enumerate(times):
+        pacing.add(Caption(("",), weight=LABELS_ONLY), CaptionContext(time))
+        if step == changing_step:
+            pacing.last_change = time
+    gaps = [*pacing.captions, *pacing.tail(12.0)]
+    assert len(gaps) > 1
+    (gap,) = (gap for gap in gaps if gap["from"] < times[changing_step] < gap["to"])
+    assert gap["words"][0] == "Time advances by {}."
 
 
 @pytest.mark.parametrize(

@@ -273,7 +273,8 @@ class Pacing:
         self._skips_since_summary += 1
         if self._skipped_count >= SKIPS_PER_SUMMARY * (self._gaps_split + 1):
             self._gaps_split += 1
-            self._finalize(max(time, self._earliest_start()) + EPSILON)
+            # The gap ends before this instant, of which more steps may follow.
+            self._finalize(max(time - EPSILON, self._earliest_start()))
 
     def _attach_to_open(self, caption: Caption, time: float, last_due: float) -> bool:
         """Add a skipped caption's labels to the open caption, and keep that open a little longer.
