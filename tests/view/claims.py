@@ -138,7 +138,10 @@ def _know(facts: Facts, rumour: str) -> int:
 
 
 def _suspect(facts: Facts, other: str) -> int:
-    return sum(other in known for known in facts.all("suspects").values())
+    return sum(
+        known.get(other, False) is not False if isinstance(known, dict) else other in known
+        for known in facts.all("suspects").values()
+    )
 
 
 def _decided(decision: str) -> Callable[[Facts, str], bool]:
