@@ -1,5 +1,6 @@
 """`labkit grade`, as an instructor runs it through a term."""
 
+import asyncio
 import csv
 import json
 import os
@@ -20,7 +21,12 @@ import pytest
 from labkit import __version__
 from labkit.catalog import read_course
 from labkit.grade.grades import Job
-from labkit.grade.judging.workers import SandboxSettings, build_on_disk, dask_pool
+from labkit.grade.judging.workers import (
+    DASK_POLL_SECONDS,
+    SandboxSettings,
+    build_on_disk,
+    dask_pool,
+)
 from tests.grade import echo
 from tests.grade.course import hand_in
 from tests.grade.submissions.test_collect import zipped
@@ -236,6 +242,38 @@ def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path, wor
     assert table("score") == expected
 
 
+@pytest.mark.usefixtures("sandbox")
+def test_a_late_dask_worker_gets_jobs_only_with_this_build_and_a_slow_link_will_do(here):
+    from distributed import Client, LocalCluster
+
+    def upgrade():
+        sys.modules["labkit"].__version__ = "99.0.0"
+
+    job = Job("echo", echo.notebook(echo.SOLUTION), None)
+    with (
+        LocalCluster(
+            n_workers=1, threads_per_worker=2, dashboard_address=None, host="127.0.0.1"
+        ) as cluster,
+        Client(cluster, set_as_default=False) as client,
+        dask_pool(read_course(here), SandboxSettings(), cluster.scheduler_address) as pool,
+    ):
+        (first,) = client.nthreads()
+        cluster.scale(3)
+        client.wait_for_workers(3)
+        _, newer = client.run(build_on_disk).keys() - {first}
+        client.run(upgrade, workers=[newer])
+        client.retire_workers([first], close_workers=True)
+        gather = cluster.scheduler.handlers["gather"]
+
+        async def gather_slowly(**arguments):
+            await asyncio.sleep(1.5 * DASK_POLL_SECONDS)
+            return await gather(**arguments)
+
+        cluster.scheduler.handlers["gather"] = gather_slowly
+        futures = [pool.submit(job), pool.submit(job)]
+        assert [future.result(timeout=100).verdict.score for future in futures] == [4, 4]
+
+
 @pytest.mark.usefixtures("subprocesses")
 def test_a_dask_cluster_without_workers_is_awaited_once(here: Path, monkeypatch) -> None:
     from distributed import LocalCluster
@@ -253,7 +291,7 @@ def test_a_dask_cluster_without_workers_is_awaited_once(here: Path, monkeypatch)
         first = pool.submit(job).result()
         monkeypatch.setattr("labkit.grade.judging.workers.DASK_WORKER_TIMEOUT", 1000.0)
         second = pool.submit(job).result(timeout=100)
-    assert "no worker for 1.5 seconds" in first.verdict.message
+    assert "for 1.5 seconds, no worker had labkit" in first.verdict.message
     assert first.verdict.status == second.verdict.status == "infrastructure error"
 
 
