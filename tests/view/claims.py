@@ -137,11 +137,13 @@ def _know(facts: Facts, rumour: str) -> int:
     return sum(rumour in known for known in facts.all("rumours").values())
 
 
+def _suspects(value: Any) -> set[str]:
+    """Return the nodes that a value of `suspects` names. A dict has a flag for each peer."""
+    return {node for node in value if not isinstance(value, dict) or value[node] is not False}
+
+
 def _suspect(facts: Facts, other: str) -> int:
-    return sum(
-        known.get(other, False) is not False if isinstance(known, dict) else other in known
-        for known in facts.all("suspects").values()
-    )
+    return sum(other in _suspects(value) for value in facts.all("suspects").values())
 
 
 def _decided(decision: str) -> Callable[[Facts, str], bool]:
@@ -299,11 +301,11 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
         facts.of(node, "successor") is None and facts.of(node, "number") > 0
     ),
     "{} suspects that {} has crashed.": lambda facts, node, other: (
-        other in facts.of(node, "suspects")
+        other in _suspects(facts.of(node, "suspects"))
     ),
     "{} of {} nodes suspect {}.": lambda facts, count, _, other: _suspect(facts, other) == count,
     "{} trusts {} again.": lambda facts, node, others: (
-        not set(others) & set(facts.of(node, "suspects"))
+        not set(others) & _suspects(facts.of(node, "suspects"))
     ),
     "{} is the first to hear “{}”.": lambda facts, node, rumour: _know(facts, rumour) == 1,
     "Half of the nodes know “{}”.": lambda facts, rumour: (

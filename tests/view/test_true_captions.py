@@ -112,6 +112,46 @@ def test_a_long_gap_that_is_split_at_a_change_does_not_deny_it(changing_step):
     assert gap["words"][0] == "Time advances by {}."
 
 
+@pytest.mark.parametrize("seconds", range(3, 12))
+def test_a_split_leaves_no_tiny_gap_before_a_caption_of_its_instant(seconds):
+    class Clock(Node):
+        def start(self):
+            self.ticks = 0
+            self.every(1.0, self.tick)
+
+        def tick(self):
+            self.ticks += 1
+
+    cluster = Cluster(Clock, size=2, seed=1)
+    cluster.run(seconds)
+    cluster.crash("n1")
+    cluster.run(2.0)
+    gaps = [caption for caption in tell(cluster.trace) if caption["kind"] in ("quiet", "same")]
+    assert min(gap["to"] - gap["from"] for gap in gaps) > 0.001
+
+
+@pytest.mark.parametrize(
+    "faults",
+    [
+        (lambda cluster: cluster.crash("n1"), lambda cluster: cluster.restart("n1")),
+        (lambda cluster: cluster.partition({"n1"}, {"n2"}), Cluster.heal),
+        (lambda cluster: cluster.pause("n1"), lambda cluster: cluster.resume("n1")),
+    ],
+)
+def test_a_gap_does_not_deny_faults_whose_captions_have_become_tedious(faults):
+    class Idle(Node):
+        pass
+
+    cluster = Cluster(Idle, size=2, seed=1)
+    for fault in 30 * faults:
+        cluster.run(1.0)
+        fault(cluster)
+    lengths = {"quiet": [], "same": []}
+    for caption in tell(cluster.trace):
+        lengths.get(caption["kind"], []).append(caption["to"] - caption["from"])
+    assert max(lengths["quiet"]) < 1.5 < max(lengths["same"])
+
+
 @pytest.mark.parametrize(
     ("ends", "one_way", "direction"),
     [

@@ -138,7 +138,7 @@ class Pacing:
 
     Attributes:
         captions: The captions that are final.
-        last_change: The virtual time at which a public attribute last changed.
+        last_change: The virtual time of the last fault, or change of a public attribute.
     """
 
     def __init__(
@@ -164,6 +164,7 @@ class Pacing:
 
         self._skipped_count = 0  # captions since the last final one
         self._gaps_split = 0
+        self._split_at = math.inf  # the virtual time at which the current gap is to end
         self._skips_since_summary = 0
         self._summaries_shown = 0
         self._last_explanations: dict[str, Phrase] = {}  # by the captions' key
@@ -174,6 +175,8 @@ class Pacing:
     def add(self, caption: Caption, context: CaptionContext) -> None:
         """Show or skip the caption of a step."""
         time = context.time
+        if time >= self._split_at:
+            self._finalize(self._split_at)
         cause_sent_at = context.cause_sent_at
         if cause_sent_at is not None and (
             caption.weight > LABELS_ONLY or caption.since is not None
@@ -273,8 +276,8 @@ class Pacing:
         self._skips_since_summary += 1
         if self._skipped_count >= SKIPS_PER_SUMMARY * (self._gaps_split + 1):
             self._gaps_split += 1
-            # The gap ends before this instant, of which more steps may follow.
-            self._finalize(max(time - EPSILON, self._earliest_start()))
+            # The gap covers this instant, so it is final only when all of its steps are known.
+            self._split_at = max(time, self._earliest_start()) + EPSILON
 
     def _attach_to_open(self, caption: Caption, time: float, last_due: float) -> bool:
         """Add a skipped caption's labels to the open caption, and keep that open a little longer.
@@ -341,6 +344,7 @@ class Pacing:
         self._final_until = end
         self._open_caption = None
         self._skipped_count = 0
+        self._split_at = math.inf
         self._arrivals.forget(end)
         return bool(pending_captions) and pending_captions[-1]["kind"] in ("quiet", "same")
 
