@@ -8,8 +8,9 @@ import pytest
 from labkit import Cluster, Message, Node
 from labkit.protocols import chandy_lamport
 from labkit.protocols.raft import RaftElection
-from labkit.view.director import say
+from labkit.view.director import say, story
 from labkit.view.director.caption import LABELS_ONLY, Caption
+from labkit.view.director.focus import Focus
 from labkit.view.director.narrated_steps import Arrivals
 from labkit.view.director.pacing import CaptionContext, Pacing
 from tests.harness.audit import in_audit
@@ -113,7 +114,8 @@ def test_a_long_gap_that_is_split_at_a_change_does_not_deny_it(changing_step):
 
 
 @pytest.mark.parametrize("seconds", range(3, 12))
-def test_a_split_leaves_no_tiny_gap_before_a_caption_of_its_instant(seconds):
+@pytest.mark.parametrize("size", [2, 20])
+def test_a_split_leaves_no_tiny_gap(size, seconds):
     class Clock(Node):
         def start(self):
             self.ticks = 0
@@ -122,7 +124,7 @@ def test_a_split_leaves_no_tiny_gap_before_a_caption_of_its_instant(seconds):
         def tick(self):
             self.ticks += 1
 
-    cluster = Cluster(Clock, size=2, seed=1)
+    cluster = Cluster(Clock, size=size, seed=1)
     cluster.run(seconds)
     cluster.crash("n1")
     cluster.run(2.0)
@@ -150,6 +152,19 @@ def test_a_gap_does_not_deny_faults_whose_captions_have_become_tedious(faults):
     for caption in tell(cluster.trace):
         lengths.get(caption["kind"], []).append(caption["to"] - caption["from"])
     assert max(lengths["quiet"]) < 1.5 < max(lengths["same"])
+
+
+def test_a_gap_does_not_deny_a_fault_of_which_the_author_says_nothing():
+    class Idle(Node):
+        pass
+
+    cluster = Cluster(Idle, size=2, seed=1)
+    for node in ("n1", "n2"):
+        cluster.run(5.0)
+        cluster.crash(node)
+    cluster.run(5.0)
+    captions = story(cluster.trace, Focus(says={"crash": "A server crashes."}))["captions"]
+    assert say(captions[-1]["words"]) == "Time advances by 10 s."
 
 
 @pytest.mark.parametrize(

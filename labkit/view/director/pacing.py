@@ -138,7 +138,7 @@ class Pacing:
 
     Attributes:
         captions: The captions that are final.
-        last_change: The virtual time of the last fault, or change of a public attribute.
+        last_change: The virtual time of the last fault, boot or change of a public attribute.
     """
 
     def __init__(
@@ -277,7 +277,7 @@ class Pacing:
         if self._skipped_count >= SKIPS_PER_SUMMARY * (self._gaps_split + 1):
             self._gaps_split += 1
             # The gap covers this instant, so it is final only when all of its steps are known.
-            self._split_at = max(time, self._earliest_start()) + EPSILON
+            self._split_at = max(time + EPSILON, self._earliest_start())
 
     def _attach_to_open(self, caption: Caption, time: float, last_due: float) -> bool:
         """Add a skipped caption's labels to the open caption, and keep that open a little longer.
