@@ -215,12 +215,17 @@ def test_an_endless_loop_costs_only_its_part_and_is_reported() -> None:
     assert "endless loop (line " in parts["memory"].message
 
 
-def test_a_budget_that_is_used_up_leaves_the_later_parts_without_a_score() -> None:
+@pytest.mark.parametrize("noticed_by", ["the referee", "the kernel"])
+def test_a_budget_that_is_used_up_leaves_the_later_parts_without_a_score(
+    noticed_by: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if noticed_by == "the kernel":  # as on a busy machine, where the referee's turn comes late
+        monkeypatch.setattr("labkit.grade.sandboxing.budget.CHECK_INTERVAL", 600)
     outcome = graded(
         SOLUTION,
         exercise=replace(
             WHOLE,
-            parts=(WHOLE.parts[0], replace(WHOLE.parts[1], runs=400), *WHOLE.parts[2:]),
+            parts=(WHOLE.parts[0], replace(WHOLE.parts[1], runs=40_000), *WHOLE.parts[2:]),
             budget=1.5,
         ),
         limits=None,
