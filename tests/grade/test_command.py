@@ -216,8 +216,8 @@ def test_a_grading_that_is_killed_leaves_nothing_running(here: Path, sandbox_nam
 
 
 @pytest.mark.usefixtures("sandbox")
-@pytest.mark.parametrize("workers", [2, 1])  # Dask replaces it, at another address.
-def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path, workers: int) -> None:
+@pytest.mark.parametrize("lost", [in_audit(1), 2])  # Dask replaces them, at other addresses.
+def test_a_dask_cluster_that_loses_workers_gives_the_same_marks(here: Path, lost: int) -> None:
     from distributed import LocalCluster, Security
 
     expected = a_class(4)
@@ -228,7 +228,7 @@ def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path, wor
         for kind, suffix in (("cert", "pem"), ("key", "key"))
     }
     with LocalCluster(
-        n_workers=workers,
+        n_workers=2,
         threads_per_worker=1,
         dashboard_address=None,
         host="127.0.0.1",
@@ -237,7 +237,8 @@ def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path, wor
         assert "with --tls" in grade("in", "--scheduler", cluster.scheduler_address, status=2)
         process = start("in", "--scheduler", cluster.scheduler_address, "--tls", "certs")
         wait_for(results)
-        os.kill(next(nanny.pid for nanny in cluster.workers.values() if nanny.pid), signal.SIGKILL)
+        for pid in [nanny.pid for nanny in cluster.workers.values() if nanny.pid][:lost]:
+            os.kill(pid, signal.SIGKILL)
         assert process.wait(200) == 0, process.communicate()[1]
     assert table("score") == expected
 
