@@ -232,6 +232,8 @@ def test_a_dask_cluster_that_loses_workers_gives_the_same_marks(here: Path, lost
         threads_per_worker=1,
         dashboard_address=None,
         host="127.0.0.1",
+        preload=["labkit.grade.dask_tls"],
+        scheduler_kwargs={"preload": ["labkit.grade.dask_tls"]},
         security=Security(require_encryption=True, tls_ca_file="certs/ca.pem", **files),
     ) as cluster:
         assert "with --tls" in grade("in", "--scheduler", cluster.scheduler_address, status=2)
