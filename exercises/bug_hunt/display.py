@@ -12,4 +12,6 @@ def watch(*classes, part, seed=0):
     experiment = load("bug-hunt").part(part).experiment(classes)
     experiment.run(Plan(seed), watch=lambda cluster: nullcontext(clusters.append(cluster)))
     (cluster,) = clusters
-    cluster.view(at=0.0, columns=("nemesis", "tester", "s1 s2 s3"), outcome="The run is over.")
+    columns = ("nemesis", "tester", "s1 s2 s3")
+    # The replicas' disks would not fit, and a test cannot see them either.
+    cluster.view(at=0.0, columns=columns, show=["alarm"], outcome="The run is over.")
