@@ -7,20 +7,15 @@ or another variable of the scratch program, its copy refers to that of the progr
 
 from __future__ import annotations
 
-import functools
-import io
-import itertools
 import logging
-import pickle
 import random
-import threading
-import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from types import CellType, CodeType, FunctionType, ModuleType
+from types import FunctionType, ModuleType
 from typing import Any
 
-from labkit.authoring.variables import ABSENT, Variable, Variables, cell_value, fill_cell, is_cache
+from labkit.cluster.memory.copies import Pickled
+from labkit.cluster.memory.variables import ABSENT, Variable, Variables, is_cache
 from labkit.engine.loading.cells import Piece, run_pieces
 from labkit.engine.stdlib.isolation import standard_library
 from labkit.engine.stdlib.quiet import quietly
@@ -28,7 +23,6 @@ from labkit.engine.stdlib.virtual_random import seeded_cells
 
 # Python shares equal values of these types, so their identity says nothing about a variable.
 _SCALARS = (type(None), bool, int, float, str, bytes)
-_LOCK_FACTORIES = {type(factory()): factory for factory in (threading.Lock, threading.RLock)}
 
 
 class Scratch:
@@ -124,17 +118,23 @@ class FirstValues:
     def __init__(self, variables: Sequence[Variable], scratch: Scratch, live: Variables):
         if scratch.error is not None:
             raise scratch.error
-        file = io.BytesIO()
-        pickler = _Pickler(file, live.module, _counterparts(scratch.variables, live, variables))
+        counterparts = _counterparts(scratch.variables, live, variables)
+
+        def stays(value: Any) -> bool:
+            is_definition = isinstance(value, type | FunctionType) or is_cache(value)
+            is_imported = is_definition and value.__module__ != live.module
+            return is_imported or id(value) in counterparts
+
         first_objects = scratch.variables.first_objects
-        with warnings.catch_warnings(action="ignore"):  # Pickling `itertools.cycle` is deprecated.
-            pickler.dump([first_objects.get(variable, ABSENT) for variable in variables])
-        self._pickle = file.getvalue()
-        self._references = pickler.references
+        values = [first_objects.get(variable, ABSENT) for variable in variables]
+        self._pickled = Pickled(values, stays)
+        self._replacements = {
+            id(value): counterparts.get(id(value), value) for value in self._pickled.references
+        }
 
     def copy(self) -> list[Any]:
         """Return a new copy of each value."""
-        values: list[Any] = _Unpickler(self._pickle, self._references).load()
+        values: list[Any] = self._pickled.copy(lambda value: self._replacements[id(value)])
         return values
 
 
@@ -155,69 +155,3 @@ def _counterparts(
             cell_ids = map(id, holder.__closure__ or ())
             counterparts.update(zip(cell_ids, live_holder.__closure__ or (), strict=False))
     return counterparts
-
-
-class _Pickler(pickle.Pickler):
-    """Also pickles the values that programs often keep, and that `pickle` refuses.
-
-    Attributes:
-        references: The objects that all copies share. The pickle has their indices.
-    """
-
-    def __init__(self, file: io.BytesIO, module: str | None, counterparts: dict[int, Any]):
-        super().__init__(file)
-        self.references: list[Any] = []
-        self._module = module
-        self._counterparts = counterparts
-
-    def persistent_id(self, value: Any) -> int | None:
-        if id(value) in self._counterparts:
-            self.references.append(self._counterparts[id(value)])
-        elif isinstance(value, ModuleType | CodeType) or self._is_imported(value):
-            self.references.append(value)
-        else:
-            return None
-        return len(self.references) - 1
-
-    def _is_imported(self, value: Any) -> bool:
-        is_definition = isinstance(value, type | FunctionType) or is_cache(value)
-        return is_definition and value.__module__ != self._module
-
-    def reducer_override(self, value: Any) -> Any:
-        if isinstance(value, type):
-            raise pickle.PicklingError(f"no variable holds its class {value.__name__}")
-        if isinstance(value, FunctionType):  # such as the lambda of a `defaultdict`
-            arguments = value.__code__, value.__globals__, None, value.__defaults__
-            slots = {"__kwdefaults__": value.__kwdefaults__}
-            return FunctionType, (*arguments, value.__closure__), (vars(value), slots)
-        if isinstance(value, CellType):  # Its content may lead back to it, so that comes later.
-            return CellType, (), [cell_value(value)], None, None, _fill_copied_cell
-        if is_cache(value):
-            return _empty_cache, (value.__wrapped__, value.cache_parameters())
-        if isinstance(value, staticmethod | classmethod):
-            return type(value), (value.__func__,)
-        if isinstance(value, property):
-            return property, (value.fget, value.fset, value.fdel)
-        if type(value) is itertools.count:  # Python 3.14 cannot pickle it.
-            start = next(value)
-            return itertools.count, (start, next(value) - start)
-        if type(value) in _LOCK_FACTORIES:
-            return _LOCK_FACTORIES[type(value)], ()
-        return NotImplemented
-
-
-def _fill_copied_cell(cell: CellType, state: list[Any]) -> None:
-    fill_cell(cell, *state)
-
-
-def _empty_cache(function: Any, parameters: dict[str, Any]) -> Any:
-    return functools.lru_cache(**parameters)(function)
-
-
-class _Unpickler(pickle.Unpickler):
-    def __init__(self, data: bytes, references: list[Any]):
-        super().__init__(io.BytesIO(data))
-        self._references = references
-
-    def persistent_load(self, index: int) -> Any:
-        return self._references[index]

@@ -7,17 +7,17 @@ with the members of a new enum, which are never equal to it.
 
 from __future__ import annotations
 
-import dis
 import gc
 import inspect
 import sys
 import typing
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from functools import cached_property, lru_cache, partial
-from types import CellType, CodeType, FunctionType, MethodType
+from functools import cached_property, partial
+from types import CellType, FunctionType, MethodType
 from typing import Any, NamedTuple
 
+from labkit.cluster.usage import usage_of
 from labkit.engine.data import handlers
 from labkit.engine.data.course_modules import is_provided_module
 from labkit.message import Message
@@ -86,14 +86,14 @@ def used_by(programs: Iterable[type]) -> list[Definition]:
     """
     definitions: list[Definition] = []
     variables: set[str] = set()
-    for value in _reachable_from(programs):
-        if isinstance(value, type) and _is_own_class(value):
+    for value in reachable_from(programs):
+        if isinstance(value, type) and is_own_class(value):
             definition = _definition_of(value)
             if not definition.is_replaced:
                 definitions.append(definition)
-        elif _is_own_function(value):
+        elif is_own_function(value):
             definitions += _read_by(value)
-            variables.update(_global_names(value.__code__, "STORE_GLOBAL"))
+            variables.update(usage_of(value.__code__).assigned_globals)
     distinct = {(id(entry.namespace), entry.name): entry for entry in definitions}
     return [entry for entry in distinct.values() if entry.name not in variables]
 
@@ -118,8 +118,8 @@ def outdated_classes(programs: Iterable[type]) -> list[type]:
             if is_outdated and cls is _newest(cls) and cls not in outdated:
                 outdated.append(cls)
 
-    for value in _reachable_from(map(_newest, programs)):
-        if isinstance(value, type) and _is_own_class(value):
+    for value in reachable_from(map(_newest, programs)):
+        if isinstance(value, type) and is_own_class(value):
             visit(value)
     return outdated
 
@@ -134,18 +134,23 @@ def _newest(cls: type) -> type:
     return value if isinstance(value, type) else cls
 
 
-def _is_own_module(name: str) -> bool:
+def is_own_module(name: str) -> bool:
+    """Return whether the user has written the module with this name."""
     file = getattr(sys.modules.get(name), "__file__", None) or ""
     is_library = name.partition(".")[0] in sys.stdlib_module_names or "-packages" in file
     return not (is_library or is_provided_module(name))
 
 
-def _is_own_class(cls: type) -> bool:
-    return _is_own_module(str(cls.__module__))
+def is_own_class(cls: type) -> bool:
+    """Return whether the user has written a class."""
+    if cls.__module__ in ("builtins", None):  # `exec` takes the former if it knows no other.
+        return "__firstlineno__" in vars(cls)
+    return is_own_module(str(cls.__module__))
 
 
-def _is_own_function(value: Any) -> bool:
-    return type(value) is FunctionType and _is_own_module(str(value.__globals__.get("__name__")))
+def is_own_function(value: Any) -> bool:
+    """Return whether a value is a function that the user has written."""
+    return type(value) is FunctionType and is_own_module(str(value.__globals__.get("__name__")))
 
 
 def _ingredients(cls: type) -> list[type]:
@@ -153,37 +158,40 @@ def _ingredients(cls: type) -> list[type]:
     candidates: list[Any] = list(cls.__bases__)
     if issubclass(cls, Node):
         candidates += handlers.own(cls)
-    with suppress(NameError):  # From Python 3.14 on, annotations are only evaluated here.
+    with suppress(Exception):  # The user's annotations are only evaluated here.
         candidates += inspect.get_annotations(cls).values()
     for candidate in candidates:
         candidates += typing.get_args(candidate)
-    return [entry for entry in candidates if isinstance(entry, type) and _is_own_class(entry)]
+    return [entry for entry in candidates if isinstance(entry, type) and is_own_class(entry)]
 
 
-def _reachable_from(programs: Iterable[type]) -> list[Any]:
+def reachable_from(
+    programs: Iterable[Any], references: Callable[[Any], Iterable[Any]] | None = None
+) -> list[Any]:
     """Return the classes, functions and other values that programs refer to, the nearest first."""
     values: list[Any] = list(programs)
+    references = references or references_of
     seen_ids = set(map(id, values))
     for value in values:
-        for reference in _references(value):
+        for reference in references(value):
             if id(reference) not in seen_ids:
                 seen_ids.add(id(reference))
                 values.append(reference)
     return values
 
 
-def _references(value: Any) -> Iterable[Any]:
+def references_of(value: Any) -> Iterable[Any]:
     """Return the values through which a value can lead to more of the user's code."""
     if isinstance(value, type):
-        if not _is_own_class(value):
+        if not is_own_class(value):
             return ()
         # A handler also takes the subclasses of its message.
         subclasses = value.__subclasses__() if issubclass(value, Message) else []
         return [*_ingredients(value), *vars(value).values(), *subclasses]
-    if _is_own_function(value):
+    if is_own_function(value):
         global_values = [definition.value for definition in _read_by(value)]
         return [*global_values, value.__closure__, value.__defaults__, value.__kwdefaults__]
-    if isinstance(value, _HOLDERS) or _is_own_class(type(value)):
+    if isinstance(value, _HOLDERS) or is_own_class(type(value)):
         return [type(value), *gc.get_referents(value)[:_MAX_SEARCHED_ITEMS]]
     if callable(value):  # It may come from a library's decorator, such as `functools.cache`.
         return [getattr(value, "__dict__", {}).get("__wrapped__")]
@@ -192,16 +200,5 @@ def _references(value: Any) -> Iterable[Any]:
 
 def _read_by(function: FunctionType) -> list[Definition]:
     namespace = function.__globals__
-    names = _global_names(function.__code__, "LOAD_GLOBAL")
+    names = usage_of(function.__code__).read_globals
     return [Definition(namespace, name, namespace.get(name, _UNDEFINED)) for name in names]
-
-
-# A cell may create thousands of clusters from the same few hundred functions.
-@lru_cache(maxsize=1024)
-def _global_names(code: CodeType, operation: str) -> tuple[str, ...]:
-    """Return the names to which code, or a function inside it, applies a bytecode `operation`."""
-    names = [entry.argval for entry in dis.get_instructions(code) if entry.opname == operation]
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            names += _global_names(constant, operation)
-    return tuple(dict.fromkeys(names))

@@ -27,6 +27,7 @@ from labkit.explore.runs.experiment import DEFAULT_MODEL, DEFAULT_STEPS, Experim
 from labkit.explore.runs.programs import Program
 from labkit.explore.runs.properties import Property, as_properties, invariant
 from labkit.explore.runs.schedule import Choice, Schedule
+from labkit.explore.runs.sharing import SharingCheck, copies_note
 from labkit.explore.runs.workloads import Workload
 from labkit.explore.scenarios.draws import Range
 from labkit.explore.scenarios.nemeses import (
@@ -46,7 +47,7 @@ from labkit.explore.scenarios.script import Script
 from labkit.explore.scenarios.system_model import SystemModel
 from labkit.explore.scenarios.wording import Assumptions
 from labkit.explore.searches.exhaustive import OPTIONS as EXHAUSTIVE_OPTIONS
-from labkit.explore.searches.exhaustive import exhaustive
+from labkit.explore.searches.outside_state import without_outside_state
 from labkit.explore.searches.progress import Progress
 from labkit.explore.searches.randomized import randomized
 from labkit.explore.searches.report import Report
@@ -198,14 +199,20 @@ def explore(
         steps=steps,
     )
     max_seconds = seconds or math.inf
-    with standard_library.applied(), Progress(progress) as progress_line, noticing() as muted:
+    sharing = SharingCheck(experiment, first_seed=seed)
+    with (
+        standard_library.applied(),
+        Progress(progress) as progress_line,
+        noticing() as muted,
+        sharing.watching(),
+    ):
         if is_exhaustive:
-            report = exhaustive(
-                experiment, states=runs, seconds=max_seconds, progress=progress_line, **bounds
+            report = without_outside_state(
+                sharing, states=runs, seconds=max_seconds, progress=progress_line, **bounds
             )
         else:
             report = randomized(
-                experiment,
+                sharing,
                 runs=runs,
                 seconds=max_seconds,
                 progress=progress_line,
@@ -213,7 +220,10 @@ def explore(
                 workers=workers,
             )
     last_failure.remember(report.counterexample)
-    report = replace(report, remarks=(*limitations(), *report.remarks))
+    notes = list(limitations())
+    if report.counterexample is not None and (copies := copies_note(sharing.watch)):
+        notes.append(copies)
+    report = replace(report, remarks=(*notes, *report.remarks))
 
     is_recorded = report.counterexample is not None and report.counterexample.recording is not None
     if runs == 1 and not is_exhaustive and not is_recorded:

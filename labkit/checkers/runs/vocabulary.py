@@ -131,7 +131,7 @@ class _Reader:
             self.vocabulary.fields.update(cls.__struct_fields__)
             if cls not in (Message, Signed, Error):
                 yield from cls.__subclasses__()
-        if _is_foreign(cls.__module__):
+        if _is_foreign(str(cls.__module__)):
             return
         yield from cls.__bases__
         yield from vars(cls).values()

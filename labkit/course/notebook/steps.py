@@ -16,7 +16,7 @@ from labkit.authoring.parts import Judge, Part
 from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result_view import warning_html
 from labkit.authoring.step_check import StepCheck
-from labkit.authoring.variables import Variables, name_variables
+from labkit.authoring.task_sharing import TaskWatch
 from labkit.catalog import CourseError, Unit, current_course, import_file
 from labkit.catalog.cells import unwritten
 from labkit.course.files import sealed
@@ -30,6 +30,7 @@ from labkit.course.notebook.unit_work import (
     explain_exception,
     failing_trace_of,
     remember_verdict,
+    shared_memory_in,
 )
 from labkit.course.program import skipped_cells
 from labkit.course.program.definitions import Cell, Definitions, Statement
@@ -39,7 +40,13 @@ from labkit.course.program.kernel import (
     find_failed_cell,
 )
 from labkit.course.program.unit_code import UnitProgram
-from labkit.course.program.unit_outline import TaskAnswer, UnitOutline, answer_in, outline_of
+from labkit.course.program.unit_outline import (
+    Sources,
+    TaskAnswer,
+    UnitOutline,
+    answer_in,
+    outline_of,
+)
 from labkit.course.program.unrun_edits import find_unrun_edit, presumed_file
 from labkit.debugger.cell_files import known_to_debugger
 from labkit.display import Card, markup
@@ -232,7 +239,7 @@ def check_step(check: StepCheck, notebook: dict[str, Any], unrun_edit: str = "")
     given_labels = {label for label, source in sources if source in given_sources}
     # A task's cell is the learner's, even if they have not changed it yet.
     program.namespace[GIVEN_CELLS_VARIABLE] = given_labels - dict(answer.sources).keys()
-    verdict = _verdict(check, answer, program, notebook)
+    verdict = _verdict(check, answer, sources, program, notebook)
     remember_verdict(sources, notebook, passed=verdict.passed)
     if verdict.passed:  # A step that has passed once keeps its tick.
         _record_pass(check, notebook)
@@ -329,7 +336,11 @@ def _is_shared_message(
 
 
 def _verdict(
-    check: StepCheck, answer: TaskAnswer, program: UnitProgram, notebook: dict[str, Any]
+    check: StepCheck,
+    answer: TaskAnswer,
+    sources: Sources,
+    program: UnitProgram,
+    notebook: dict[str, Any],
 ) -> StepVerdict:
     if problem := find_failed_cell(check.writes, executed_cells(notebook), notebook):
         return StepVerdict(problem, wrong=True)
@@ -341,29 +352,21 @@ def _verdict(
     if problem := answer.outdated or _definition_error(check, program):
         return StepVerdict(problem, wrong=True)
 
-    variables = Variables(program.namespace)
-    binding_count = len(program.bindings)
     failures = notebook.setdefault(FAILURES_VARIABLE, {}).setdefault(check.name, [])
-    # Nobody has played the challenges of a solved notebook.
-    if check.repairs is not None and not sealed.solved():
-        verdict = _face_attack(check, program, failures)
-    else:
-        verdict = _run_check(check, program, failures)
-    own_code = [source for _, source in answer.sources]
+    watch = TaskWatch()
+    with watch.watching():
+        # Nobody has played the challenges of a solved notebook.
+        if check.repairs is not None and not sealed.solved():
+            verdict = _face_attack(check, program, failures)
+        else:
+            verdict = _run_check(check, program, failures)
     if verdict.passed:
-        return verdict
+        sharing = shared_memory_in(check, sources, watch)
+        return StepVerdict(sharing, wrong=True) if sharing else verdict
+    own_code = [source for _, source in answer.sources]
     if mistake := find_mistake(own_code, verdict.message):
         return StepVerdict(sentence(mistake), wrong=True, remarks=verdict.remarks)
-    # A definition runs only when the check looks it up, and that is not the learner's change.
-    late_names = program.bindings[binding_count:]
-    changed = [variable for variable in variables.changed() if variable[0] not in late_names]
-    if names := name_variables(changed, own_code):
-        remark = Remark(
-            f"Your code has changed state that all nodes and runs share: {names}. To give each "
-            "node its own, create it in `start`, as an attribute of `self`."
-        )
-        return replace(verdict, remarks=(remark, *verdict.remarks))
-    return verdict
+    return replace(verdict, remarks=(*map(Remark, watch.notes(own_code)), *verdict.remarks))
 
 
 def _definition_error(check: StepCheck, program: UnitProgram) -> str:

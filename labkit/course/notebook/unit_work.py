@@ -15,6 +15,7 @@ import msgspec
 from labkit.authoring.exercise import builder
 from labkit.authoring.parts import Judge, Part
 from labkit.authoring.step_check import StepCheck
+from labkit.authoring.task_sharing import TaskWatch, find_sharing
 from labkit.catalog import CourseError, Unit, current_course
 from labkit.course.files.versions import lab_version
 from labkit.course.notebook.progress import Choice
@@ -178,7 +179,21 @@ def _vote(question: str, participation: Participation) -> Vote:
 
 def run_task(check: StepCheck, sources: Sources) -> str:
     """Judge a task in this process, without shrinking a run. This is a `RunTask`."""
+    watch = TaskWatch()
+    with watch.watching():
+        failure = _failure(check, UnitProgram(sources))
+    return failure or shared_memory_in(check, sources, watch)
+
+
+def shared_memory_in(check: StepCheck, sources: Sources, watch: TaskWatch) -> str:
+    """Return how the pass that a `watch` has seen rests on shared memory, or "" if it does not."""
+    if not watch.has_variables:
+        return ""
     program = UnitProgram(sources)
+    return str(find_sharing(lambda: not _failure(check, program)) or "")
+
+
+def _failure(check: StepCheck, program: UnitProgram) -> str:
     try:
         with quietly():
             if not isinstance(check.judged, Part):

@@ -20,7 +20,6 @@ class UnitProgram:
 
     Attributes:
         namespace: The program's globals.
-        bindings: The names that the statements have bound so far, in order.
     """
 
     def __init__(self, sources: Sources):
@@ -31,7 +30,6 @@ class UnitProgram:
         cells = [parse_cell(label, source) for label, source in sources]
         self._definitions = Definitions(cells)
         self._bindings_only = Definitions(cells, follows_changes=False)
-        self.bindings: list[str] = []
         self._names: list[str] = []
         self._values_bound_by: dict[Statement, dict[str, Any]] = {}
 
@@ -66,5 +64,4 @@ class UnitProgram:
             if is_needed or statement.assigns_into:
                 raise
         bound_names = statement.binds & self.namespace.keys()
-        self.bindings += bound_names
         self._values_bound_by[statement] = {name: self.namespace[name] for name in bound_names}

@@ -12,7 +12,7 @@ import math
 from collections.abc import Callable, Collection, Container, Iterator, Mapping
 from contextlib import suppress
 from types import MemberDescriptorType
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 from labkit.engine.data.opaque import Opaque
 from labkit.engine.data.snapshots import (
@@ -183,6 +183,19 @@ def _refuse_opaque(value: Any) -> Any:
 # --- watching a node
 
 
+class Inherited(NamedTuple):
+    """A boot's copy of a class's value. It is in the node's `__dict__`, but counts as the class's.
+
+    Attributes:
+        value: The copy.
+        may_be_assigned: Whether the node's code assigns the attribute, as `self.log += [x]` does.
+            Such an assignment cannot be seen, so the copy counts as the node's once it has changed.
+    """
+
+    value: Any
+    may_be_assigned: bool
+
+
 class Watcher:
     """Finds the changes of the public attributes of one node, or of one part of a node.
 
@@ -191,6 +204,7 @@ class Watcher:
         hidden: The ids of objects that are left out, whichever attribute refers to them.
         substitute: Returns what to record in place of a constant, such as a number.
         on_large: Gets the name of an attribute that is costly to record, and the bytes per change.
+        inherited: The attributes that stand in for values of the node's class.
     """
 
     def __init__(
@@ -199,6 +213,7 @@ class Watcher:
         hidden: Container[int] = (),
         substitute: Callable[[Any], Any] | None = None,
         on_large: Callable[[str, int], None] | None = None,
+        inherited: Mapping[str, Inherited] | None = None,
     ):
         self._node = node
         self._on_large = on_large
@@ -206,6 +221,8 @@ class Watcher:
         self._substitute = substitute
         program: type = type(node)
         self._class_attributes = _class_attributes(program)
+        self._copies = dict(inherited or ())
+        self._inherits = bool(self._class_attributes or self._copies)
         self._inherited_names: set[str] = set()  # those that still have the class's value
 
         # Each of these is by attribute, and describes the end of the last step.
@@ -219,7 +236,7 @@ class Watcher:
         """Return the data of a "state" event for what has changed since the last call, if any."""
         # This runs after every step, so the common cases make no calls.
         node = self._node
-        attributes = self._with_class_attributes() if self._class_attributes else node.__dict__
+        attributes = self._with_class_attributes() if self._inherits else node.__dict__
         objects = self._objects
         snapshots = self._snapshots
         names = []
@@ -254,7 +271,7 @@ class Watcher:
 
     def _with_class_attributes(self) -> dict[str, Any]:
         attributes = dict(vars(self._node))
-        inherited_names = set()
+        inherited_names = self._sort_out_copies(attributes) if self._copies else set()
         for name, member in self._class_attributes.items():
             if name in attributes:
                 continue
@@ -272,6 +289,21 @@ class Watcher:
             self._objects[name] = _ABSENT
         self._inherited_names = inherited_names
         return attributes
+
+    def _sort_out_copies(self, attributes: dict[str, Any]) -> set[str]:
+        """Remove the copies of constants from `attributes`, and return the names of the others."""
+        inherited_names = set()
+        for name, (value, may_be_assigned) in list(self._copies.items()):
+            is_replaced = attributes.get(name) is not value
+            if is_replaced or (
+                may_be_assigned and not is_same(value, getattr(type(self._node), name))
+            ):
+                del self._copies[name]
+            elif name in self._class_attributes:
+                inherited_names.add(name)
+            else:
+                del attributes[name]
+        return inherited_names
 
     def _record(self, names: list[str]) -> dict[str, Any] | None:
         """Return the data for attributes that may have changed, or None if none has."""

@@ -16,8 +16,8 @@ from labkit.engine.runtime.timers import Timer
 from labkit.engine.trace.trace import Trace
 
 NodeStepKind = Literal["boot", "message", "timer", "wakeup"]
-# Gets the seed of a boot, and returns the context that is entered for each of its steps.
-BootContext = Callable[[str], AbstractContextManager[None]]
+# Gets the seed of a boot, and returns the context that is entered for each of its steps, if any.
+BootContext = Callable[[str], AbstractContextManager[None] | None]
 
 
 class StepObserver(Protocol):

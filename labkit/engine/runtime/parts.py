@@ -13,7 +13,7 @@ from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.data import handlers
-from labkit.engine.data.changes import Watcher, merged, renamed
+from labkit.engine.data.changes import Inherited, Watcher, merged, renamed
 from labkit.engine.data.part_messages import to_part, without_part
 from labkit.engine.runtime.disk import Disk, split_off_part
 from labkit.engine.runtime.futures import Later, Mailbox
@@ -24,16 +24,25 @@ from labkit.message import Error
 if TYPE_CHECKING:
     from labkit.engine.runtime.process import Process
 
+# Adds the copies of its class's values to a new node's attributes, and returns them by name.
+Inherit = Callable[[Any], Mapping[str, Inherited]]
+
 
 class Parts(dict[str, "PartProcess"]):
     """The parts of one node, by path. Their random number generators derive from `seed`."""
 
-    def __init__(self, seed: str):
+    def __init__(self, seed: str, inherit: Inherit | None = None):
         super().__init__()
         self.seed = seed
+        self._inherit = inherit
         # An attribute that refers to the node or to a part is not traced, since that object's own
         # attributes already are.
         self.node_object_ids: set[int] = set()
+
+    def watch(self, node: NodeProgram, on_large: Callable[[str, int], None]) -> Watcher:
+        """Give the new node or a new part what it inherits, and return its `Watcher`."""
+        inherited = self._inherit(node) if self._inherit else None
+        return Watcher(node, self.node_object_ids, on_large=on_large, inherited=inherited)
 
     def add(self, part: PartProcess) -> None:
         """Register a part, so that it receives its messages and its state is traced."""
@@ -96,11 +105,7 @@ class PartProcess:
         self.node = program.__new__(program)
         self.node._labkit_connect(self)
         self.node.__dict__ = {}  # for faster attribute access, as in `Process`
-        self.watcher = Watcher(
-            self.node,
-            main_process.parts.node_object_ids,
-            on_large=main_process.report_large_attribute,
-        )
+        self.watcher = main_process.parts.watch(self.node, main_process.report_large_attribute)
 
     def send(self, to: str, msg: Any) -> None:
         """Send a message to the same part of another node."""

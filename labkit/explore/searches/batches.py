@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
 from labkit.engine.stdlib.quiet import Muted, noticing
-from labkit.explore.runs.experiment import Experiment, Plan, Run
-from labkit.explore.searches.search import RunSummary, make_runs
+from labkit.explore.runs.experiment import Plan, Run
+from labkit.explore.runs.sharing import SharingCheck, names_of
+from labkit.explore.searches.search import RunMaker, RunSummary, make_runs
 
 
 class Unusable(Exception):
@@ -31,7 +32,7 @@ class RunReport(NamedTuple):
 
 
 def report_runs(
-    experiment: Experiment, plans: Iterable[Plan], observe: Callable[[Run], Any]
+    experiment: RunMaker, plans: Iterable[Plan], observe: Callable[[Run], Any]
 ) -> Generator[RunReport]:
     """Make the run of each plan in this process.
 
@@ -61,17 +62,24 @@ class Task(Protocol):
 
 @dataclass(frozen=True)
 class SeedTask:
-    """A `Task` whose keys are the seeds of one experiment. The fields are as for `report_runs`."""
+    """A `Task` whose keys are the seeds of one experiment.
 
-    experiment: Experiment
+    Attributes:
+        sharing: Makes the experiment's runs.
+        observe: As for `report_runs`.
+    """
+
+    sharing: SharingCheck
     observe: Callable[[Run], Any]
 
     def reports(self, keys: Iterable[int]) -> Generator[RunReport]:
         """Implement `Task`."""
-        return report_runs(self.experiment, map(Plan, keys), self.observe)
+        return report_runs(self.sharing, map(Plan, keys), self.observe)
 
     def check_independence(self) -> None:
-        """Implement `Task`. An experiment does not know its program's variables."""
+        """Implement `Task`. A script could not read what nodes log in another process."""
+        if suspects := self.sharing.suspects:
+            raise Unusable(f"{names_of(suspects)}, outside the nodes, does not stay the same")
 
 
 # Returns a task in the worker to which it was sent.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 import time
-from collections.abc import Iterable
 from contextlib import closing
 from functools import partial
 
@@ -12,13 +11,14 @@ from labkit.checkers.histories.verdict import HOLDS, UNKNOWN, VIOLATED
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample import Counterexample, counterexample_of
 from labkit.explore.counterexamples.pytest_export import experiment_test
-from labkit.explore.runs.experiment import Experiment, Plan
+from labkit.explore.runs.experiment import Experiment, Run
 from labkit.explore.runs.properties import name_of
-from labkit.explore.runs.repeatability import repeatability_warning
+from labkit.explore.runs.repeatability import warning_about_repeating
 from labkit.explore.runs.runaway import ENDLESS
+from labkit.explore.runs.sharing import SharingCheck
 from labkit.explore.searches.batches import RunReport, SeedTask
 from labkit.explore.searches.coverage import Coverage
-from labkit.explore.searches.gaps import describe_runs, describe_unused_code, find_gaps
+from labkit.explore.searches.gaps import Gap, describe_runs, describe_unused_code, find_gaps
 from labkit.explore.searches.progress import Progress
 from labkit.explore.searches.report import Report
 from labkit.explore.searches.search import Search
@@ -34,7 +34,7 @@ REPEATED_RUNS = 3
 
 
 def randomized(
-    experiment: Experiment,
+    sharing: SharingCheck,
     *,
     runs: int | None,
     seconds: float,
@@ -44,15 +44,17 @@ def randomized(
 ) -> Report:
     """Make the runs of consecutive seeds, and shrink the first that violates a rule.
 
-    The arguments are as for `explore`.
+    The `sharing` check has the experiment. The other arguments are as for `explore`.
     """
+    experiment = sharing.experiment
     search = Search(DEFAULT_MAX_RUNS, DEFAULT_MAX_EVENTS) if runs is None else Search(runs)
     coverage = Coverage()
     start_time = time.monotonic()
     deadline = start_time + seconds
-    task = SeedTask(experiment, observe=Coverage.of)
+    task = SeedTask(sharing, observe=Coverage.of)
     pool = Workers(task, count=workers, deadline=deadline)
     seeds = range(seed, seed + search.max_runs)
+    first_runs: list[Run] = []
     stopped = ""
     interrupted = False
     try:
@@ -64,10 +66,12 @@ def randomized(
             closing(task.reports(itertools.count(seeds.stop))) as spare_reports,
         ):
             results = itertools.chain(reports, spare_reports)
-            while not search.is_over and not stopped:
+            while not (search.is_over or stopped or sharing.found):
                 result = next(results)
                 search.add(result.summary)
                 coverage.merge(result.observation)
+                if result.run is not None and search.runs <= REPEATED_RUNS:
+                    first_runs.append(result.run)
                 progress.update(lambda: _status(search, coverage, time.monotonic() - start_time))
                 if time.monotonic() > deadline and not search.is_over:
                     stopped = f"the time limit of {seconds:g} s was reached"
@@ -80,28 +84,22 @@ def randomized(
     search_seconds = time.monotonic() - start_time
 
     counterexample = None
-    outcome = HOLDS
     gaps = []
     if search.failed is not None:
         # A single run repeats a seed, which an earlier search has probably reached from 0.
         search_runs = seed + 1 if runs == 1 else search.runs
         counterexample = _counterexample(experiment, result, search_runs, progress)
-        outcome = VIOLATED
-    elif search.undecided:
+    elif search.undecided and not sharing.found:
         stopped = f"{len(search.undecided):,} could not be decided"
-        outcome = UNKNOWN
-    elif gaps := find_gaps(experiment, coverage):
-        outcome = UNKNOWN
+    else:
+        gaps = [Gap(*sharing.found)] if sharing.found else find_gaps(experiment, coverage)
 
-    remarks = _remarks(experiment, search, coverage)
-    # A counterexample that could not be repeated says so itself.
-    is_reported = counterexample is not None and bool(counterexample.nondeterminism)
-    if not (interrupted or is_reported):
-        newest_first = range(seed, seed + search.runs)[::-1]  # A failing run is the newest.
-        if warning := _repeatability_warning(experiment, newest_first[:REPEATED_RUNS]):
-            remarks = (warning, *remarks)
+    # A search that has found shared memory stops at once, so it has reached little of the code.
+    remarks = () if gaps and sharing.found else _remarks(experiment, search, coverage)
+    if not interrupted:
+        remarks = (*_doubts(sharing, counterexample, first_runs), *remarks)
     return Report(
-        outcome=outcome,
+        outcome=_outcome(search, gaps),
         counterexample=counterexample,
         rules=tuple(map(name_of, experiment.rules)),
         model=experiment.model,
@@ -118,8 +116,26 @@ def randomized(
     )
 
 
-def _repeatability_warning(experiment: Experiment, seeds: Iterable[int]) -> str | None:
-    return repeatability_warning(partial(experiment.run, Plan(seed)) for seed in seeds)
+def _outcome(search: Search, gaps: list[Gap]) -> str:
+    if search.failed is not None:
+        return VIOLATED
+    return UNKNOWN if search.undecided or gaps else HOLDS
+
+
+def _doubts(
+    sharing: SharingCheck, counterexample: Counterexample | None, first_runs: list[Run]
+) -> list[str]:
+    """Return the remark that the runs depend on something outside the nodes, if they do."""
+    if sharing.found:  # Without a counterexample, that is the verdict itself.
+        return [] if counterexample is None else [str(sharing.found)]
+    runs = first_runs
+    if counterexample is not None:
+        if counterexample.nondeterminism:  # It says so itself.
+            return []
+        failing_run = counterexample.original or counterexample.run
+        runs = [failing_run, *(run for run in first_runs if run is not failing_run)]
+    warning = warning_about_repeating(runs[:REPEATED_RUNS], sharing.experiment)
+    return [warning] if warning else []
 
 
 def _check_rehearsal(experiment: Experiment) -> None:

@@ -17,9 +17,11 @@ from labkit.checkers.runs.invariants import Violation
 from labkit.engine.stdlib.isolation import standard_library
 from labkit.engine.trace.descriptions import count_of
 from labkit.engine.trace.faults_in_force import FaultsInForce
+from labkit.errors import LabkitError
 from labkit.explore.runs.experiment import Experiment, Plan, Run
 from labkit.explore.runs.runaway import PROPERTY as BOUNDED_WORK
 from labkit.explore.runs.schedule import Schedule
+from labkit.explore.runs.sharing import SharingCheck
 from labkit.explore.searches.search import collecting_garbage
 
 # There are this many similar runs for one ordinary run, so they add a quarter to a search's time.
@@ -82,7 +84,8 @@ def retry(experiment: Experiment, plan: Plan, *, runs: int) -> Retrial:
         The first run that fails, if one does, and what was tried.
 
     Raises:
-        LabkitError: The plan has a `Schedule` that the program can no longer follow.
+        LabkitError: The plan has a `Schedule` that the program can no longer follow, or a run
+            passes only with nodes that share memory.
 
     Example:
         >>> from labkit import Node
@@ -148,10 +151,13 @@ def _similar_plans(plan: Plan, count: int) -> list[Plan]:
 def _first_failure(experiment: Experiment, plans: Sequence[Plan]) -> Attempts:
     """Make runs until one fails."""
     unjudged = {}
-    with collector_paused(), standard_library.applied():
+    sharing = SharingCheck(experiment)
+    with collector_paused(), standard_library.applied(), sharing.watching():
         for index, plan in enumerate(collecting_garbage(plans)):
-            run = experiment.run(plan)
+            run = sharing.run(plan)
             if run.violation is None:
+                if sharing.found:
+                    raise LabkitError(f"{sharing.found.finding}. {sharing.found.advice}")
                 if run.undecided:
                     unjudged[index] = run.undecided.rstrip(".")
             elif _is_starved(run):

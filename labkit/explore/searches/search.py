@@ -11,11 +11,12 @@ import math
 from collections import Counter
 from collections.abc import Generator, Iterable, Iterator
 from dataclasses import dataclass, field
+from typing import Protocol
 
 from labkit.checkers.histories.runner import collector_paused
 from labkit.checkers.runs.invariants import Violation
 from labkit.engine.stdlib.isolation import standard_library
-from labkit.explore.runs.experiment import Experiment, Plan, Run
+from labkit.explore.runs.experiment import Plan, Run
 
 # The number of runs between two garbage collections, while automatic collection is paused.
 RUNS_PER_COLLECTION = 8
@@ -23,7 +24,14 @@ RUNS_PER_COLLECTION = 8
 MAX_UNDECIDED_SHARE = 0.1
 
 
-def make_runs(experiment: Experiment, plans: Iterable[Plan]) -> Generator[Run]:
+class RunMaker(Protocol):
+    """An `Experiment`, or a `SharingCheck` around one."""
+
+    def run(self, plan: Plan) -> Run:
+        """Make and judge one run."""
+
+
+def make_runs(experiment: RunMaker, plans: Iterable[Plan]) -> Generator[Run]:
     """Yield the run of each plan, with the garbage collector paused for speed."""
     with collector_paused(), standard_library.applied():
         for plan in collecting_garbage(plans):

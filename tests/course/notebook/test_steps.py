@@ -209,15 +209,60 @@ def test_every_unit_has_at_least_two_steps_and_all_names_are_unique():
 
 
 @pytest.mark.parametrize(
-    ("line", "is_shared"),
+    ("line", "note"),
     [
-        ("self.seen = {}", False),
-        ("self.known.add(1)", True),
-        ("global seen; seen = set()", True),
+        ("self.seen = {}", None),
+        ("self.known.add(1)", "each node has its own copy of"),
+        ("Asker.known.add(1)", "all nodes and runs share"),
+        ("global seen; seen = set()", "all nodes and runs share"),
     ],
 )
-def test_only_a_real_change_of_shared_state_is_reported(notebook, line, is_shared):
+def test_only_a_real_change_of_shared_state_is_reported(notebook, line, note):
     names, cell = notebook
     # The check looks up `Echo` and `Ping` after `Asker` has been defined.
     cell(f"# Send a Ping to Echo.\n{SILENT}\n        {line}\n    known = set()")
-    assert ("all nodes and runs share" in check_step(ASK, names).html) == is_shared
+    html = check_step(ASK, names).html
+    notes = [text for text in ("its own copy of", "all nodes and runs share") if text in html]
+    assert len(notes) == (note is not None)
+    assert note is None or note in html
+
+
+def two_askers(find):
+    cluster = Cluster(nodes={"echo": find("Echo"), "a": find("Asker"), "b": find("Asker")})
+    cluster.run(1.0)
+    assert cluster.nodes["b"].heard, "b has heard nothing"
+    return "Both have heard."
+
+
+PAIR = {"echo": "Echo", "other": "Asker", "asker": "Asker"}
+ASK_TWICE = {
+    "part": replace(ASK, judged=Part("ask", "Ask, and hear", 1, run, (hears,), roles=PAIR)),
+    "function": replace(ASK, judged=two_askers),
+}
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("kind", ASK_TWICE)
+@pytest.mark.parametrize(
+    ("definition", "line", "name"),
+    [
+        ("SEEN = []", "SEEN.append(1); self.heard = len(SEEN)", "`SEEN`"),
+        ("count = 0", "global count; count += 1; self.heard = count", "`count`"),
+        ("def seen(ids=[]): return ids", "seen().append(1); self.heard = len(seen())", "`ids`"),
+        ("IDS = (n for n in range(1, 999))", "self.heard = next(IDS)", "`IDS`"),
+        ("LOG = []", "LOG.append(self.id); self.heard = 1", None),
+        ("STEP = [1]", "self.heard = STEP[0]", None),
+    ],
+)
+def test_a_task_is_not_passed_by_sharing_memory(notebook, kind, definition, line, name):
+    names, cell = notebook
+    source = f"{definition}\n{CORRECT.replace('self.heard += 1', line)}"
+    cell(source)
+    check = ASK_TWICE[kind]
+    failure = run_task(check, [("given", GIVEN), ("cell", source)])
+    card = check_step(check, names)
+    if name is None:
+        assert failure == "" and "✓" in card.html
+    else:
+        assert name in failure and "share memory" in failure
+        assert "✓" not in card.html and "share memory" in card.html

@@ -17,6 +17,7 @@ import pytest
 from labkit import Cluster, Message, Node
 from labkit.engine.trace.trace import Trace
 from labkit.explore import Experiment, SystemModel, explore
+from labkit.explore.runs.sharing import SharingCheck
 from labkit.explore.searches import pool, workers
 from labkit.explore.searches.batches import SeedTask
 from labkit.protocols.raft import RaftElection
@@ -207,7 +208,9 @@ def test_dependence_on_the_order_of_a_set_is_reported(seeds_given):
 
 def test_the_workers_of_a_check_have_the_hash_seed_of_the_kernel(seeds_given, monkeypatch):
     monkeypatch.setenv("PYTHONHASHSEED", "7")
-    task = SeedTask(Experiment(Node, model=SystemModel()), observe=lambda run: hash("text"))
+    task = SeedTask(
+        SharingCheck(Experiment(Node, model=SystemModel())), observe=lambda run: hash("text")
+    )
     with closing(workers.Workers(task, count=2, is_check=True)) as team:
         _, *reports = team.reports(range(5))
     command = [sys.executable, "-c", "print(hash('text'))"]
@@ -226,7 +229,7 @@ def test_the_workers_of_a_check_do_not_repeat_a_failing_run(seeds_given):
     def build(seed, **options):
         return Cluster(Mistaken if seed == 0 else Node, seed=seed, **options)
 
-    task = SeedTask(Experiment(build, model=SystemModel()), observe=lambda run: None)
+    task = SeedTask(SharingCheck(Experiment(build, model=SystemModel())), observe=lambda run: None)
     with closing(workers.Workers(task, count=2, is_check=True)) as team:
         failing, *_ = [*team.reports([0]), *team.reports([1, 2])]
     assert failing.summary.violation is not None
@@ -242,7 +245,9 @@ def test_without_a_hash_seed_the_workers_of_a_check_repeat_even_a_slow_run(
 
     monkeypatch.delenv("PYTHONHASHSEED", raising=False)
     monkeypatch.setattr(workers, "MAX_SECONDS_PER_REPEATED_RUN", -1)
-    task = SeedTask(Experiment(Unordered, model=SystemModel()), observe=lambda run: None)
+    task = SeedTask(
+        SharingCheck(Experiment(Unordered, model=SystemModel())), observe=lambda run: None
+    )
     with closing(workers.Workers(task, count=2, is_check=True)) as team:
         list(team.reports(range(3)))
     assert "order of a set of strings" in "".join(team.notes)
@@ -252,7 +257,7 @@ def test_a_check_gets_more_workers_when_it_reaches_a_longer_part(seeds_given, mo
     # Each run is expected to keep one worker busy, however short the runs so far have been.
     monkeypatch.setattr(workers, "MIN_SECONDS_PER_RUN_OF_CHECK", 1_000)
     monkeypatch.setattr(workers, "MIN_SECONDS_PER_WORKER", 1_000)
-    task = SeedTask(Experiment(Node, model=SystemModel()), observe=lambda run: None)
+    task = SeedTask(SharingCheck(Experiment(Node, model=SystemModel())), observe=lambda run: None)
     sizes = []
     with closing(workers.Workers(task, count=3, is_check=True)) as team:
         for seeds in (range(3), range(3, 9)):
@@ -262,7 +267,7 @@ def test_a_check_gets_more_workers_when_it_reaches_a_longer_part(seeds_given, mo
 
 
 def test_workers_go_on_with_later_runs(seeds_given):
-    task = SeedTask(Experiment(Node, model=SystemModel()), observe=lambda run: None)
+    task = SeedTask(SharingCheck(Experiment(Node, model=SystemModel())), observe=lambda run: None)
     with closing(workers.Workers(task, count=2, is_check=True)) as team:
         list(team.reports([0, 1], later=[2, 3, 4]))
         assert seeds_given == [1, 2, 3, 4]
@@ -272,7 +277,7 @@ def test_workers_go_on_with_later_runs(seeds_given):
 
 
 def test_workers_run_ahead_while_this_process_does_something_else(seeds_given):
-    task = SeedTask(Experiment(Node, model=SystemModel()), observe=lambda run: None)
+    task = SeedTask(SharingCheck(Experiment(Node, model=SystemModel())), observe=lambda run: None)
     with closing(workers.Workers(task, count=2, is_check=True)) as team:
         list(team.reports([0]))
         team.run_ahead([1, 2])

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import gc
 import inspect
+import marshal
 import random
 import re
 import types
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
 from functools import cached_property, partial
@@ -23,6 +24,7 @@ from queue import Queue
 from types import BuiltinMethodType, CellType, FunctionType, MethodType, MethodWrapperType
 from typing import Any
 
+from labkit.engine.data.values import SCALARS
 from labkit.engine.trace.descriptions import join_names
 from labkit.message import Message
 
@@ -37,24 +39,29 @@ MAX_DEPTH = 12
 MAX_NAMED_VARIABLES = 3  # in a sentence
 
 # Python 3.14 has no lazy imports.
-_LAZY_IMPORT = getattr(types, "LazyImportType", ())
+LAZY_IMPORT = getattr(types, "LazyImportType", ())
 _ADDRESS = re.compile(r"0x[0-9a-fA-F]+")
 # Python keeps caches of its own under names such as `__slotnames__` and `_value2member_map_`.
-_RESERVED_NAME = re.compile(r"_.*_")
+RESERVED_NAME = re.compile(r"_.*_")
+_FLAT_TYPES = SCALARS | {tuple}
+# Later versions also record which values are shared or interned, which is no part of their state.
+_MARSHAL_VERSION = 2
 
 
-def name_variables(variables: Iterable[Variable], texts: Sequence[str]) -> str:
-    """Name the first few variables that occur in the learner's cells `texts`, or return "".
+def name_variables(variables: Iterable[Variable], texts: Sequence[str] | None = None) -> str:
+    """Name the first few variables, or return "" if there are none.
 
-    This leaves out the lab's own variables, and any text that a sandbox has made up.
+    With the learner's cells as `texts`, only words that occur in them are used. That leaves out the
+    lab's own variables, and any text that a sandbox has made up.
     """
-    words = set(re.findall(r"\w+", " ".join(texts)))
+    words = set(re.findall(r"\w+", " ".join(texts or ())))
+    is_known = str.isidentifier if texts is None else words.__contains__
     names = []
     for *owners, name in sorted(filter(None, variables)):
         if owners and name.startswith(f"_{owners[-1].lstrip('_')}__"):  # Python has mangled it.
             name = name[name.index("__", 1) :]
-        if name in words and len(owners) <= MAX_DEPTH:
-            place = ".".join(owner for owner in owners if owner in words)
+        if is_known(name) and len(owners) <= MAX_DEPTH:
+            place = ".".join(filter(is_known, owners))
             names.append(f"`{name}` in `{place}`" if place else f"`{name}`")
     return join_names(list(dict.fromkeys(names))[:MAX_NAMED_VARIABLES]) if names else ""
 
@@ -78,7 +85,7 @@ class Scope:
         _assign(self.holder, name, value)
 
 
-class _ClassScope(Scope):
+class ClassScope(Scope):
     """A class's own attributes, and the defaults of a message's fields."""
 
     @cached_property
@@ -104,7 +111,7 @@ class _ClassScope(Scope):
             delattr(self.holder, name)
 
 
-class _FunctionScope(Scope):
+class FunctionScope(Scope):
     """A function's defaults, closure and attributes."""
 
     def __init__(self, function: FunctionType):
@@ -183,7 +190,7 @@ class Variables:
         self._owners: dict[int, Variable] = {}  # the keys of `scopes`, by the ids of the holders
         # The first use of a lazy import replaces the global's value, which is no change of state.
         self._lazy_imports = {
-            (name,) for name, value in namespace.items() if isinstance(value, _LAZY_IMPORT)
+            (name,) for name, value in namespace.items() if isinstance(value, LAZY_IMPORT)
         }
         self._add_scope((), Scope(namespace))
         self.first_objects = self._objects()
@@ -195,15 +202,15 @@ class Variables:
 
     def hashes(self, objects: dict[Variable, Any]) -> dict[Variable, int]:
         """Return a hash of the present state of each of some objects."""
-        hasher = _Hasher(self.module, self._owners)
-        return {variable: hasher.hash(value, depth=0) for variable, value in objects.items()}
+        hasher = Hasher(lambda module: module == self.module, self._owners)
+        return {variable: hasher.hash(value) for variable, value in objects.items()}
 
     def _objects(self) -> dict[Variable, Any]:
         return {
             (*owner, name): value
             for owner, scope in self.scopes.items()
             for name, value in scope.items().items()
-            if not _RESERVED_NAME.fullmatch(name) and (*owner, name) not in self._lazy_imports
+            if not RESERVED_NAME.fullmatch(name) and (*owner, name) not in self._lazy_imports
         }
 
     def _add_scope(self, owner: Variable, scope: Scope) -> None:
@@ -216,12 +223,12 @@ class Variables:
         if id(value) in self._owners:
             return
         if isinstance(value, type) and value.__module__ == self.module:
-            self._add_scope(path, _ClassScope(value))
+            self._add_scope(path, ClassScope(value))
             # After `class Raft(Raft)`, no name leads to the base class.
             for number, base in enumerate(value.__bases__):
                 self._add_scopes_in((*path, f"<base {number}>"), base)
         elif isinstance(value, FunctionType) and value.__module__ == self.module:
-            self._add_scope(path, _FunctionScope(value))
+            self._add_scope(path, FunctionScope(value))
         elif isinstance(value, property):
             self._add_scopes_in((*path, "<getter>"), value.fget)
             self._add_scopes_in((*path, "<setter>"), value.fset)
@@ -239,20 +246,24 @@ def is_cache(value: object) -> bool:
     return hasattr(type(value), "cache_info")
 
 
-class _Hasher:
-    """Hashes the state of a program's objects.
+class Hasher:
+    """Hashes the present state of a program's objects. It visits each object only once.
 
     Unlike the keys of `freeze`, the hashes are equal for two executions of the same cells, and
     leave out the caches inside a library's objects, such as a logger.
+
+    Args:
+        is_own: Returns whether the module with this name belongs to the program.
+        owners: The classes and functions whose variables are hashed separately, by their ids.
     """
 
-    def __init__(self, module: str | None, owners: dict[int, Variable]):
-        self._module = module
+    def __init__(self, is_own: Callable[[str], bool], owners: Mapping[int, Variable]):
+        self._is_own = is_own
         self._owners = owners
         # By id. An entry also holds its object, so that Python does not reuse the id.
         self._known_hashes: dict[int, tuple[int, object]] = {}
 
-    def hash(self, value: Any, depth: int) -> int:
+    def hash(self, value: Any, depth: int = 0) -> int:
         if type(value) in (bool, int):
             return hash((value < 0, abs(value)))  # Python gives -1 and -2 the same hash.
         if value is None or type(value) in (str, bytes):
@@ -273,12 +284,14 @@ class _Hasher:
     def _contents(self, value: Any) -> Iterable[Any]:
         """Return the values that make up an object's state."""
         if isinstance(value, dict):
-            return [len(value), *islice(value.items(), MAX_ITEMS)]
-        if isinstance(value, list | tuple | deque | set | frozenset):
+            return [len(value), *_first_items(value), *_first_items(value.values())]
+        if isinstance(value, list | tuple | deque):
+            return [len(value), *_first_items(value)]
+        if isinstance(value, set | frozenset):
             return [len(value), *islice(value, MAX_ITEMS)]
         if isinstance(value, FunctionType):
-            is_own = value.__module__ == self._module
-            return [value.__qualname__, _FunctionScope(value).items() if is_own else None]
+            is_own = self._is_own(value.__module__)
+            return [value.__qualname__, FunctionScope(value).items() if is_own else None]
         if isinstance(value, property | staticmethod | classmethod):
             return gc.get_referents(value)
         if isinstance(value, MethodType | BuiltinMethodType | MethodWrapperType):
@@ -286,12 +299,21 @@ class _Hasher:
             is_simulated = value is getattr(random, value.__name__, None)
             return [] if is_simulated else [value.__self__]
         if is_cache(value):  # The cache of an imported function is not the program's.
-            return [value.cache_info().currsize] if value.__module__ == self._module else []
-        if type(value).__module__ == self._module and not isinstance(value, Enum):
+            return [value.cache_info().currsize] if self._is_own(value.__module__) else []
+        if self._is_own(type(value).__module__) and not isinstance(value, Enum):
             names = [*getattr(value, "__dict__", ()), *getattr(value, "__slots__", ())]
-            attributes = [name for name in names if not _RESERVED_NAME.fullmatch(name)]
+            attributes = [name for name in names if not RESERVED_NAME.fullmatch(name)]
             return [_hidden_state(value), *(getattr(value, name, None) for name in attributes)]
         return [_ADDRESS.sub("", repr(value)), _hidden_state(value)]
+
+
+def _first_items(values: Iterable[Any]) -> list[Any]:
+    """Return the first items of a collection. Simple ones become one value, which is faster."""
+    items = list(islice(values, MAX_ITEMS))
+    if _FLAT_TYPES.issuperset(map(type, items)):
+        with suppress(ValueError):  # A tuple may hold other objects.
+            return [marshal.dumps(items, _MARSHAL_VERSION)]
+    return items
 
 
 def _hidden_state(value: Any) -> object:

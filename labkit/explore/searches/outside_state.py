@@ -1,0 +1,56 @@
+"""Keeps an exhaustive search from giving a proof for nodes that change variables outside them.
+
+The search runs each node by itself, and repeats its events many times. A variable that they change
+therefore holds what no single run would put there, and it is no part of a state.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from labkit.checkers.histories.verdict import UNKNOWN
+from labkit.errors import LabkitError
+from labkit.explore.runs.properties import name_of
+from labkit.explore.runs.sharing import CURE, Sharing, SharingCheck, names_of
+from labkit.explore.searches.exhaustive import MAX_STEPS_OF_RANDOM_RUN, exhaustive
+from labkit.explore.searches.gaps import Gap
+from labkit.explore.searches.report import Report
+
+_ADVICE = (
+    f"{CURE} If the variable is only a log or a cache, remove it for an exhaustive search, or use "
+    'strategy="auto".'
+)
+
+
+def without_outside_state(sharing: SharingCheck, **options: Any) -> Report:
+    """Search the experiment of a `sharing` check. The `options` are those of `exhaustive`."""
+    experiment = sharing.experiment
+    try:
+        report = exhaustive(experiment, **options)
+    except LabkitError:
+        # A node that behaves differently in a replay ends the search with an error.
+        if not sharing.changed_variables():
+            raise
+        report = Report(
+            outcome=UNKNOWN,
+            counterexample=None,
+            rules=tuple(map(name_of, experiment.rules)),
+            model=experiment.model,
+            strategy="exhaustive",
+            runs=0,
+            unit="states",
+            events=0,
+            seconds=0.0,
+        )
+    else:
+        if not report.interrupted:
+            sharing.probe(replace(experiment, rules=(), steps=MAX_STEPS_OF_RANDOM_RUN))
+
+    changed = sharing.changed_variables()
+    if not changed:
+        return report
+    found = Sharing(f"the nodes change {names_of(changed)}, which they all share", _ADVICE)
+    if report.counterexample is not None:
+        return replace(report, remarks=(str(found), *report.remarks))
+    return replace(report, outcome=UNKNOWN, gaps=(Gap(*found), *report.gaps))
