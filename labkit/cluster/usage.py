@@ -37,8 +37,8 @@ class Usage(NamedTuple):
         read_globals: The globals that it reads.
         assigned_globals: The globals that it assigns or deletes.
         assigned_nonlocals: The variables of closures that it assigns or deletes.
-        accesses: Its uses of attributes, except those of other local variables and expressions.
-        names: All its globals and attributes.
+        accesses: The uses of attributes, except those of other local variables and expressions.
+        names: All globals and attributes.
     """
 
     read_globals: tuple[str, ...]

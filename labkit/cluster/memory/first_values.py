@@ -27,7 +27,7 @@ class FirstValue:
 
     Args:
         place: The variable.
-        value: Its value.
+        value: The variable's first value.
         program: The program that has it.
 
     Attributes:

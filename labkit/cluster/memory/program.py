@@ -53,12 +53,12 @@ class Place(NamedTuple):
 
     @property
     def value(self) -> Any:
-        """Its present value, or `ABSENT`."""
+        """The variable's present value, or `ABSENT`."""
         return self.scope.get(self.name)
 
     @property
     def variable(self) -> Variable:
-        """Its name, after that of its class or function."""
+        """The variable's name, after that of its class or function."""
         owner: str = getattr(self.scope.holder, "__qualname__", "")
         return (*owner.rpartition("<locals>.")[-1].split("."), self.name)
 
@@ -74,10 +74,10 @@ class Program:
         classes: The user's classes.
         namespaces: The globals of its functions.
         names_through_self: The attributes that the code uses as in `self.log`.
-        names_assigned_through_self: Those of them that it assigns.
+        names_assigned_through_self: The attributes that it assigns, as in `self.log = []`.
         names_through_class: The attributes that it uses as in `Server.log` or `type(self).log`.
         assigned: The variables that it assigns. Some may not exist yet.
-        changeable: Those, and the variables whose values can change in place.
+        changeable: The `assigned` variables, and those whose values can change in place.
     """
 
     def __init__(self, roots: Iterable[Any], references: Callable[[Any], Iterable[Any]]):

@@ -23,11 +23,11 @@ class ProgramWatch:
 
     Attributes:
         classes: The classes of its nodes.
-        program: Their code.
-        first_values: Those of the variables that the nodes share, and can change.
-        suspects: Those of them that may have been changed by a node, in this search or before it.
-        changed: Those of them that have changed during a run of this search.
-        hashes: The hash of each of them at the last look.
+        program: The code of those classes.
+        first_values: The variables that the nodes share, and can change.
+        suspects: The variables that a node may have changed, in this search or before it.
+        changed: The variables that have changed during a run of this search.
+        hashes: The hash of each variable at the last look.
     """
 
     def __init__(self, memory: ClusterMemory):

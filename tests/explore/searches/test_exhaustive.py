@@ -448,16 +448,16 @@ def test_state_outside_a_node_is_detected():
         starts = []
 
         def start(self):
-            self.starts.append(self.id)
+            Sneaky.starts.append(self.id)
             for peer in self.peers:
-                self.send(peer, Word(text=str(len(self.starts))))
+                self.send(peer, Word(text=str(len(Sneaky.starts))))
 
         @on(Word)
         def word(self, msg, sender):
             pass
 
-    with pytest.raises(LabkitError, match="behaves differently"):
-        search(Sneaky, size=2)
+    report = search(Sneaky, size=2)
+    assert report.outcome == "unknown" and "`starts` in `Sneaky`" in report.headline()
 
 
 @pytest.mark.usefixtures("slow")

@@ -223,11 +223,11 @@ def test_a_violation_that_does_not_happen_again_is_no_proof():
             self.after(0.1, self.decide)
 
         def decide(self):
-            self.votes[self.id] = 1
-            self.decision = len(self.votes)
+            Sharing.votes[self.id] = 1
+            self.decision = len(Sharing.votes)
 
     report = all_orders(Sharing, rules=agree, size=2)
-    assert report.outcome == "unknown" and "a class attribute" in report.text()
+    assert report.outcome == "unknown" and "`votes` in `Sharing`" in report.headline()
 
 
 async def wait_for_call(node):
