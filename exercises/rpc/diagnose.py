@@ -349,7 +349,7 @@ def _why_lost_in_crash(past: Past, arrival: Step, end_seq: float) -> Cause | Non
             hint = (
                 f"The server wrote nothing to its disk between {request} and its restart, and a "
                 "value is missing. `self.disk[key] = value` writes to the disk, but a later change "
-                "to `value`, or to an item of `self.disk[key]`, does not"
+                "to `value`, or to a value that was read from the disk, does not"
             )
         return Cause("lost-in-crash", hint, [cite(boot, "The server restarts")])
     return None

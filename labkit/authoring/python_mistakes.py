@@ -13,6 +13,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from labkit.catalog.cells import COMMENT, RAISE
+from labkit.engine.runtime.lost_writes import MUTATORS
 from labkit.engine.runtime.timers import Timer
 from labkit.node import Node
 
@@ -20,11 +21,6 @@ from labkit.node import Node
 ASYNC_FUNCTIONS = ("self.sleep", "self.call", "self.receive", "asyncio.sleep")
 # Methods of tasks and coroutines. Calling one shows that the awaitable itself is wanted.
 AWAITABLE_METHODS = ("add_done_callback", "cancel", "close", "done", "result")
-# Methods that change a container in place.
-MUTATORS = {
-    "add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem",
-    "popleft", "remove", "reverse", "setdefault", "sort", "update",
-}  # fmt: skip
 # Functions that make a mutable container.
 CONTAINERS = ("set", "list", "dict", "defaultdict", "deque", "Counter", "OrderedDict", "fromkeys")
 # A container is followed through this many assignments to other names.

@@ -86,7 +86,7 @@ def violations(old, new, part):
         ("client, request.number", "client, repr(request.command)", "once", "a Reply numbered"),
         (
             'self.disk["store"] = vars(self.store)',
-            'self.disk.get("store", {})["data"] = self.store.data',
+            'saved = self.disk.get("store", {}); saved["data"] = self.store.data',
             "server",
             "wrote nothing to its disk",
         ),
@@ -118,3 +118,12 @@ def test_a_discarded_reply_is_not_blamed_on_a_restart_that_has_lost_nothing():
     ]
     assert hints
     assert all("still have the saved reply" in hint for hint in hints), hints
+
+
+def test_a_direct_change_to_the_disk_is_reported_at_its_line():
+    line = 'self.disk.get("store", {})["data"] = self.store.data'
+    found = violations('self.disk["store"] = vars(self.store)', line, "server")
+    assert found
+    for violation in found:
+        assert "changes only a copy of self.disk['store']" in str(violation)
+        assert line in str(violation)

@@ -6,9 +6,12 @@ import errno
 import random
 from collections.abc import Collection, Iterator, MutableMapping
 from contextlib import suppress
+from sys import _getframe
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.data import values
+from labkit.engine.data.values import SCALARS
+from labkit.engine.runtime import lost_writes
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
@@ -80,6 +83,10 @@ class Disk(MutableMapping[Any, Any]):
     It stores whatever a message can carry. Values are copied on read and on write. A key is any
     such value that can be the key of a dict.
 
+    A change made directly to such a copy, as in `self.disk["log"].append(entry)`, would be lost, so
+    it raises LabkitError. Read the value into a variable, change it, and assign it again, or write
+    `self.disk["log"] += [entry]`.
+
     A faulty disk (`Cluster.disk`) raises OSError: ENOSPC for a write when it is full, EIO for a
     read of corrupt data. A running node reads its own writes from memory, as from a page cache, so
     corruption shows only after a restart.
@@ -112,8 +119,46 @@ class Disk(MutableMapping[Any, Any]):
         self._part_prefixes: tuple[str, ...] = ()  # Keys with these prefixes belong to parts.
         self.autosync = True
 
+    # Each of the three reading methods shows `lost_writes` its own caller. They share no helper,
+    # because a further call would slow down every read.
+
     def __getitem__(self, key: Any) -> Any:
-        return values.copy(self._data[key])
+        if self._broken_keys:
+            self._check_readable(key)
+        value = self._data[key]
+        if type(value) not in SCALARS:
+            value = values.copy(value)
+            lost_writes.check(_getframe(1), key, value, self._data)
+        return value
+
+    def get(self, key: Any, default: Any = None) -> Any:
+        """Return a copy of a key's value, or `default` if the disk lacks the key."""
+        if self._broken_keys:
+            self._check_readable(key)
+        value = self._data.get(key, default)
+        # None may be replaced, as in `(self.disk.get("log") or []).append(entry)`.
+        if value is None or type(value) not in SCALARS:
+            if key in self._data:
+                value = values.copy(value)
+            lost_writes.check(_getframe(1), key, value, self._data)
+        return value
+
+    def setdefault(self, key: Any, default: Any = None) -> Any:
+        """Like `get`, but also write `default` if the disk lacks the key."""
+        if key not in self._data:
+            self[key] = value = default
+        else:
+            self._check_readable(key)
+            value = values.copy(self._data[key])
+        lost_writes.check(_getframe(1), key, value, self._data)
+        return value
+
+    def _check_readable(self, key: Any) -> None:
+        if key in self._broken_keys:
+            raise OSError(errno.EIO, f"disk[{key!r}] cannot be read: its checksum does not match")
+
+    def __contains__(self, key: Any) -> bool:
+        return key in self._data
 
     def __setitem__(self, key: Any, value: Any) -> None:
         if type(key) is not str:
@@ -164,14 +209,6 @@ class CorruptDisk(Disk):
     def __init__(self, process: Process, stored: dict[Any, Any], broken: Collection[Any]):
         super().__init__(process, stored | dict.fromkeys(broken))
         self._broken_keys = set(broken)
-
-    def __getitem__(self, key: Any) -> Any:
-        if key in self._broken_keys:
-            raise OSError(errno.EIO, f"disk[{key!r}] cannot be read: its checksum does not match")
-        return super().__getitem__(key)
-
-    def __contains__(self, key: Any) -> bool:
-        return key in self._data
 
     def _write(self, key: Any, value: Any, deleted: bool) -> None:
         super()._write(key, value, deleted)
