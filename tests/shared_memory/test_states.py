@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import sys
 import threading
 from collections import Counter, OrderedDict, defaultdict, deque
 from functools import partial
@@ -9,6 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from labkit.engine.data import freezing
 from labkit.engine.data.freezing import freeze
 from labkit.errors import LabkitError
 from labkit.protocols.mutual_exclusion import Bakery, Peterson
@@ -265,3 +267,16 @@ def test_two_iterations_over_equal_items_are_different_states(equal_items):
 
     assert key_after(1) == key_after(1)
     assert key_after(1) != key_after(2)
+
+
+@pytest.mark.skipif(sys.version_info < (3, 15), reason="earlier versions list a loop's iterator")
+def test_a_python_with_another_layout_of_frames_is_refused(monkeypatch):
+    def count():
+        for _ in (1, 2):
+            yield
+
+    # With this tag, no slot looks like a number, as if Python had changed how it marks them.
+    monkeypatch.setattr(freezing, "_INTEGER_TAG", -1)
+    monkeypatch.setattr(freezing, "_is_layout_known", freezing._is_layout_known.__wrapped__)
+    with pytest.raises(LabkitError, match="an exhaustive search could miss states"):
+        freeze(count())

@@ -11,13 +11,21 @@ strings and objects differ between processes, and the number of states would dif
 
 from __future__ import annotations
 
+import functools
 import gc
+import platform
 import sys
 import types
 from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import closing, suppress
 from typing import Any
 
 import msgspec
+
+from labkit.errors import LabkitError
+
+with suppress(ImportError):  # Python can be built without it. Then `_is_layout_known` is false.
+    import ctypes
 
 # A value of one of these types is used as a key without conversion.
 _OWN_KEY_TYPES = frozenset({int, str, bytes, type(None)})
@@ -29,6 +37,7 @@ _PICKLE_PROTOCOL = 4  # the protocol that the `copy` module uses
 
 # CPython's `Py_INT_TAG`: a slot of a frame that has these bits set is a number, and not a pointer.
 _INTEGER_TAG = 0b11
+_TAG_BITS = 2
 
 IgnoredLocals = Callable[[types.FrameType], Collection[str]]
 
@@ -51,6 +60,7 @@ def freeze(
 
     Raises:
         NotComparable: The value contains an object that cannot be compared, such as a lock.
+        LabkitError: The value contains a coroutine, whose state cannot be read on this Python.
     """
     if type(value) in _OWN_KEY_TYPES:
         return value
@@ -168,23 +178,59 @@ def _loop_indexes(owner: Any) -> list[int]:
     From Python 3.15 on, a `for` over a list, a tuple or a string has no iterator. The stack holds
     the sequence and a bare index. Without the index, a search would take two iterations for one
     state, and never reach what follows the loop.
+
+    Raises:
+        LabkitError: This Python lays out its frames in another way.
     """
     if sys.version_info < (3, 15):
         return []
+    indexes = _read_indexes(owner) if _is_layout_known() else None
+    if indexes is None:
+        raise LabkitError(
+            "labkit cannot read how far a coroutine's `for` loops have come on this Python "
+            f"({platform.python_implementation()} {platform.python_version()}), so an exhaustive "
+            "search could miss states. Use CPython 3.15, with `ctypes`"
+        )
+    return indexes
 
-    import ctypes  # Python can be built without it, and must still make runs.
 
+def _read_indexes(owner: Any) -> list[int] | None:
+    """Return the numbers in the slots of a frame, or None if those are not where expected."""
     word_size = ctypes.sizeof(ctypes.c_void_p)
     # The owner ends with its `_PyInterpreterFrame`, whose last fields are the stack pointer, a word
     # of flags, and the slots.
     slots_start = id(owner) + type(owner).__basicsize__
     slots_end = ctypes.c_size_t.from_address(slots_start - 2 * word_size).value
     if not slots_start <= slots_end <= id(owner) + owner.__sizeof__():
-        raise NotComparable("a coroutine whose stack cannot be read")
+        return None
 
     addresses = range(slots_start, slots_end, word_size)
     slots = [ctypes.c_size_t.from_address(address).value for address in addresses]
-    return [slot for slot in slots if slot & _INTEGER_TAG == _INTEGER_TAG]
+    return [slot >> _TAG_BITS for slot in slots if slot & _INTEGER_TAG == _INTEGER_TAG]
+
+
+@functools.cache
+def _is_layout_known() -> bool:
+    """Return whether `_read_indexes` finds the positions in loops of our own. This only reads."""
+    if sys.implementation.name != "cpython" or "ctypes" not in globals():
+        return False
+
+    @types.coroutine
+    def pause() -> Iterator[None]:
+        yield
+
+    async def loop() -> None:
+        for _ in (None, None):
+            for _ in "ab":
+                await pause()
+
+    # Generators and async generators have the same layout as a coroutine.
+    with closing(loop()) as sample:
+        for expected_indexes in ([1, 1], [1, 2], [2, 1], [2, 2]):
+            sample.send(None)
+            if _read_indexes(sample) != expected_indexes:
+                return False
+    return True
 
 
 def _remove_local_variables(referents: list[Any], frame: types.FrameType) -> None:
