@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from string.templatelib import Template, convert
 from types import CoroutineType
 from typing import Any
 
@@ -87,4 +88,15 @@ def checked_sender(transmit: Callable[[str, Any, Any, Any], None]) -> Callable[.
 
 def text(value: Any) -> str:
     """Return a value as text that a page or a terminal can hold, so without lone surrogates."""
-    return str(value).encode(errors="backslashreplace").decode()
+    return str(_filled_in(value)).encode(errors="backslashreplace").decode()
+
+
+def _filled_in(value: Any) -> Any:
+    """Return the text that a template string would have as an f-string, or any other value."""
+    if type(value) is not Template:
+        return value
+    pieces = [value.strings[0]]
+    for field, following_text in zip(value.interpolations, value.strings[1:], strict=True):
+        converted = convert(_filled_in(field.value), field.conversion)
+        pieces += [format(converted, field.format_spec), following_text]
+    return "".join(pieces)

@@ -37,7 +37,7 @@ from labkit.engine.data.tracebacks import drop_frames_without_a_line
 from labkit.engine.runtime import arguments
 from labkit.engine.runtime.watchdog import PENDING_LIMIT, EndlessLoop, watchdog
 from labkit.engine.stdlib.isolation import isolation
-from labkit.engine.stdlib.restrictions import refuse_unsupported
+from labkit.engine.stdlib.restrictions import refuse_interpreter_pool, refuse_unsupported
 from labkit.errors import BudgetExceeded, LabkitError
 
 if TYPE_CHECKING:
@@ -93,6 +93,9 @@ class Handle(msgspec.Struct, eq=False):
 
     def when(self) -> float:
         return self._when
+
+    def get_context(self) -> contextvars.Context:
+        return self.context
 
     def run(self) -> None:
         if not self.is_cancelled:
@@ -497,19 +500,29 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             return _BuiltinFuture(loop=self)
         return Future(loop=self)
 
-    def create_task(
-        self, coro: Any, *, name: str | None = None, context: Any = None, **_: Any
-    ) -> Task:  # type: ignore[override]
-        if self.current is None:
+    def create_task(  # type: ignore[override]
+        self,
+        coro: Any,
+        *,
+        name: str | None = None,
+        context: Any = None,
+        eager_start: bool | None = None,
+    ) -> Task:
+        process = self.current
+        if process is None:
             raise LabkitError("only a node's own code can start a task in virtual time")
         is_internal = _is_asyncio_internal(_getframe(1))
-        return self.current.tasks.create(coro, name, context, internal=is_internal)
+        task = process.tasks.create(coro, name, context, is_internal, eager=bool(eager_start))
+        if eager_start and process.error is not None:
+            raise process.error  # The node has crashed in the new task, so its creator stops too.
+        return task
 
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> Future:  # type: ignore[override]
         """Run `func` at once and in no virtual time, because the simulation has only one thread.
 
         As with a real executor, other ready callbacks run before the result is available.
         """
+        refuse_interpreter_pool(executor)
         future = Future(loop=self)
         resolve: Callable[[Any], None]
         try:

@@ -42,6 +42,9 @@ _ADDRESSES_ADVICE = "nodes are identified by their ids, not by addresses"
 _SIGNALS_ADVICE = "a simulated node receives no signals; crash it with cluster.crash"
 _FILES_ADVICE = "a simulated node has no access to real pipes or files; store data in self.disk"
 _THREADS_ADVICE = "use asyncio.create_task; asyncio.to_thread runs immediately"
+_INTERPRETERS_ADVICE = (
+    "it would have the real clock and real random numbers; call the function directly"
+)
 _SLEEP_ADVICE = (
     "it would block the whole simulation without advancing virtual time; use await "
     "self.sleep(seconds)"
@@ -79,7 +82,10 @@ UNSUPPORTED_LOOP_METHODS = {
     "set_default_executor": (
         "there are no threads; run_in_executor and to_thread run the function immediately"
     ),
-    "set_task_factory": "labkit numbers the tasks, so that runs are deterministic",
+    "set_task_factory": (
+        "labkit numbers the tasks, so that runs are deterministic; to start a task at once, pass "
+        "eager_start=True to create_task"
+    ),
     "set_exception_handler": "an uncaught exception crashes the node; catch it where it is raised",
     "stop": (
         "the loop belongs to the whole cluster; return from start, or crash the node with "
@@ -108,6 +114,13 @@ def _make_refusing_method(name: str, advice: str) -> Callable[..., Any]:
 
     refuse.__name__ = name
     return refuse
+
+
+def refuse_interpreter_pool(executor: Any) -> None:
+    """Raise LabkitError for an `InterpreterPoolExecutor`, whose functions would share no memory."""
+    module = sys.modules.get("concurrent.futures.interpreter")
+    if module is not None and isinstance(executor, module.InterpreterPoolExecutor):
+        raise refusal("using a subinterpreter", _INTERPRETERS_ADVICE)
 
 
 # --- calls that bypass the loop
@@ -177,12 +190,17 @@ _THREAD_FUNCTIONS = ("start_new_thread", "start_joinable_thread")
 _PROGRAM_FUNCTIONS = ("system", "posix_spawn", "posix_spawnp", "execv", "execve", "forkpty")
 _FILE_FUNCTIONS = (
     "open", "stat", "listdir", "scandir", "mkdir", "rmdir", "remove", "unlink", "rename", "replace",
+    "statx", "posix_openpt",
 )  # fmt: skip
+_INTERPRETER_FUNCTIONS = ("create", "call", "exec", "run_func", "run_string")
 _HOST_LOOKUPS = ("getaddrinfo", "gethostbyname", "gethostbyaddr")
 
 _BYPASSES = [
     _Bypass("time", ("sleep",), "time.sleep", _SLEEP_ADVICE),
     _Bypass("_thread", _THREAD_FUNCTIONS, "starting a thread", _THREADS_ADVICE),
+    _Bypass(
+        "_interpreters", _INTERPRETER_FUNCTIONS, "using a subinterpreter", _INTERPRETERS_ADVICE
+    ),
     _Bypass("asyncio", ("new_event_loop",), "a second event loop", SECOND_LOOP_ADVICE),
     _Bypass("socket.socket", ("__init__",), "a real socket", _SOCKETS_ADVICE),
     _Bypass("subprocess.Popen", ("__init__",), "starting a program", _PROGRAMS_ADVICE),
@@ -193,6 +211,7 @@ _BYPASSES = [
     # `Event`, `Semaphore`, `queue.Queue` and the futures of `concurrent` all wait on a condition.
     _Bypass("threading.Condition", ("wait",), "waiting for a thread", _WAIT_ADVICE, _if_it_blocks),
     _Bypass("select", ("select",), "select.select", _SLEEP_ADVICE, _in_simulated_node),
+    _Bypass("os", ("timerfd_create",), "os.timerfd_create", _SLEEP_ADVICE, _in_simulated_node),
     _Bypass("socket", _HOST_LOOKUPS, "looking up a host", _ADDRESSES_ADVICE, _in_simulated_node),
     _Bypass("signal", ("alarm",), "signal.alarm", _SIGNALS_ADVICE, _in_simulated_node),
     _Bypass("builtins", ("input",), "input", _INPUT_ADVICE, _in_simulated_node),

@@ -48,6 +48,69 @@ async def tasks_start_in_the_order_of_their_making(say):
 
 
 @program
+async def an_eager_task_runs_until_it_first_waits(say):
+    loop = asyncio.get_running_loop()
+    async with asyncio.TaskGroup() as group:
+        starters = [
+            asyncio.create_task,
+            loop.create_task,
+            group.create_task,
+            asyncio.Task,
+            functools.partial(asyncio.Task, loop=loop),
+            functools.partial(asyncio.eager_task_factory, loop),
+        ]
+
+        async def child(name):
+            say(name, asyncio.current_task().get_name(), len(asyncio.all_tasks()))
+            await asyncio.sleep(0)
+            say(name, "again")
+
+        choices = [(start, eager) for start in starters for eager in (True, False, None)]
+        tasks = []
+        for number, (start, eager) in enumerate(choices):
+            tasks.append(start(child(number), name=f"task {number}", eager_start=eager))
+            say("started", number)
+    await asyncio.gather(*tasks)
+
+
+@program
+async def an_eager_task_may_end_before_its_creator_goes_on(say):
+    variable = contextvars.ContextVar("variable", default="outer")
+
+    async def quick(error):
+        variable.set("inner")
+        if error:
+            raise error
+        return 7
+
+    for error in (None, KeyError("k"), asyncio.CancelledError("c")):
+        task = asyncio.create_task(quick(error), eager_start=True)
+        say(task.done(), variable.get(), task.get_context()[variable], len(asyncio.all_tasks()))
+        await outcome(say, task)
+    try:
+        await asyncio.create_task(7, eager_start=True)
+    except TypeError as error:
+        say(error, len(asyncio.all_tasks()))
+
+
+@program
+async def newer_features_of_queues_handles_and_call_graphs(say):
+    queue = asyncio.Queue()
+    getter = asyncio.create_task(queue.get())
+    handle = asyncio.get_running_loop().call_later(1, queue.shutdown)
+    say(type(handle.get_context()).__name__)
+    await outcome(say, getter)
+
+    async def awaited():
+        await asyncio.sleep(1)
+        return len(asyncio.capture_call_graph().awaited_by)
+
+    say(await asyncio.create_task(awaited()))
+    async for task in asyncio.as_completed([work(say, n, n, n) for n in (2, 1)]):
+        say(task.result())
+
+
+@program
 async def sleep_zero_takes_turns(say):
     async def count(name):
         for n in range(3):

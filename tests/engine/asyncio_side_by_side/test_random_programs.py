@@ -28,6 +28,7 @@ block = st.recursive(
             st.tuples(st.just("wait_for"), st.integers(0, 20), inner),
             st.tuples(st.sampled_from(["lock", "condition", "semaphore"]), thing, inner),
             st.tuples(st.sampled_from(["catch", "finally", "group", "gather"]), thing, inner),
+            st.tuples(st.just("eager"), thing, inner),
         ),
         max_size=5,
     ),
@@ -142,8 +143,13 @@ class World:
                     self.say(name, "finished")
             case "group":
                 async with OrderedGroup() as group:
-                    group.create_task(self.run(f"{name}a", inner))
+                    group.create_task(self.run(f"{name}a", inner), eager_start=bool(argument))
                     group.create_task(self.run(f"{name}b", inner[::-1]))
+            case "eager":
+                task = asyncio.create_task(self.guarded(f"{name}e", inner), eager_start=True)
+                self.say(name, "started", task.done())
+                if argument:
+                    await task
             case "gather":
                 both = self.run(f"{name}a", inner), self.run(f"{name}b", inner[::-1])
                 await asyncio.gather(*both, return_exceptions=bool(argument))
