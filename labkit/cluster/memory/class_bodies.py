@@ -11,6 +11,7 @@ import copy
 import sys
 from collections import deque
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any
 
 from labkit.cluster.memory.program import Place, Program, is_variable
@@ -25,16 +26,33 @@ _COLLECTIONS = (list, dict, set, deque)
 
 def inherited_places(program: Program) -> list[Place]:
     """Return the class attributes that each boot gets a copy of."""
+    # A script may assign a class attribute at any time, so look at them for each cluster.
+    collections = tuple(
+        (cls, name, id(value))
+        for cls in _node_classes(program)
+        for name, value in vars(cls).items()
+        if isinstance(value, _COLLECTIONS)
+    )
+    return _inherited_among(program, collections)
+
+
+@lru_cache(maxsize=64)
+def _node_classes(program: Program) -> list[type]:
     bases = {base for cls in program.classes if issubclass(cls, Node) for base in cls.__mro__}
+    return [cls for cls in program.classes if cls in bases]
+
+
+@lru_cache(maxsize=64)
+def _inherited_among(
+    program: Program, collections: tuple[tuple[type, str, int], ...]
+) -> list[Place]:
     only_through_class = program.names_through_class - program.names_through_self
-    places = []
-    for cls in filter(bases.__contains__, program.classes):
-        for name, value in vars(cls).items():
-            is_collection = isinstance(value, _COLLECTIONS)
-            if is_collection and is_variable(name) and name not in only_through_class:
-                places.append(Place(ClassScope(cls), name))
-    global_values = _global_values(program) if places else {}
-    return [place for place in places if id(place.value) not in global_values]
+    global_values = _global_values(program)
+    return [
+        Place(ClassScope(cls), name)
+        for cls, name, value_id in collections
+        if is_variable(name) and name not in only_through_class and value_id not in global_values
+    ]
 
 
 def _global_values(program: Program) -> dict[int, Any]:
@@ -122,9 +140,10 @@ def _copies_of(program: Program, places: list[Place]) -> dict[Place, Any]:
     memo: dict[int, Any] = {}
     for place in places:
         value = place.value
-        if id(value) not in memo and _is_flat(value):
-            memo[id(value)] = value.copy()
-        elif id(value) not in memo:
+        if _is_flat(value):  # Most are, and this is much faster.
+            copies[place] = memo.setdefault(id(value), value.copy())
+            continue
+        if id(value) not in memo:
             # Sentinels and other globals keep their identity.
             cls = place.scope.holder
             members = [each for each in vars(cls).values() if not isinstance(each, _COLLECTIONS)]

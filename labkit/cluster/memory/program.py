@@ -205,7 +205,7 @@ def names_read_through_class(readers: Iterable[Any]) -> set[str]:
 
     def references(value: Any) -> Iterable[Any]:
         if isinstance(value, type):
-            return () if issubclass(value, Node) else _references(value)
+            return () if issubclass(value, Node | Message) else references_of(value)
         if str(type(value).__module__).startswith(_RULE_PACKAGES):
             return gc.get_referents(value)
         return _references(value)

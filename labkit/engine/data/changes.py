@@ -221,8 +221,7 @@ class Watcher:
         self._substitute = substitute
         program: type = type(node)
         self._class_attributes = _class_attributes(program)
-        self._copies = dict(inherited or ())
-        self._inherits = bool(self._class_attributes or self._copies)
+        self._copies: dict[str, Inherited] = {}  # those that each step must look at
         self._inherited_names: set[str] = set()  # those that still have the class's value
 
         # Each of these is by attribute, and describes the end of the last step.
@@ -231,6 +230,14 @@ class Watcher:
         self._pictures: dict[str, dict[str, Any]] = {}  # the JSON data, unless the value is simple
         self._snapshots: dict[str, Snapshot] = {}  # of the mutable values, the newest last
         self._recorded_counts: dict[str, int] = {}  # the values in all of its large snapshots
+
+        self.inherited = inherited or {}
+        for name, copy in self.inherited.items():
+            if name in self._class_attributes or copy.may_be_assigned:
+                self._copies[name] = copy
+            else:  # A constant is never recorded, since it seems to have been there all along.
+                self._objects[name] = copy.value
+        self._inherits = bool(self._class_attributes or self._copies)
 
     def changes(self) -> dict[str, Any] | None:
         """Return the data of a "state" event for what has changed since the last call, if any."""
