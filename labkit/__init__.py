@@ -26,7 +26,7 @@ from labkit.message import Error, Message, Signed
 from labkit.node import Node, on
 from labkit.run_times import start_recording
 
-__version__ = "1.1.0rc1"
+__version__ = "1.2.0rc1"
 
 # A notebook imports labkit before the learner's first cell, and calls `check` long after it. To
 # notice a cell that was edited in between but not run, `check` must know when that cell last ran.
