@@ -11,6 +11,8 @@ from typing import Any
 import click
 
 from labkit.checkers.algorithms.consistency import IMPLIES, consistency, consistent
+from labkit.checkers.algorithms.initial_values import find_other_start
+from labkit.checkers.algorithms.review import as_command
 from labkit.checkers.algorithms.timeline import timeline
 from labkit.checkers.histories.history import History
 from labkit.checkers.histories.models import MODELS
@@ -103,6 +105,7 @@ class _HistoryCommand(click.Command):
     type=click.Path(path_type=Path),
     help="Also write the history over time to this HTML file.",
 )
+@as_command()
 def command(
     *,
     file: str,
@@ -122,8 +125,6 @@ def command(
         if picture is not None:
             writable_suffix(picture, {".html": "a page with the picture"})
         history = History.open(file, independent=independent, initial=_parse_initial(initial))
-        if not len(history):
-            raise LabkitError(f"{file} has no operations, so there is nothing to check")
         if model == "mutex" and history.from_jepsen and all(op.value is None for op in history):
             model = "lock"  # Jepsen's mutex has no owner
         history, verdict = _judge(history, model, **options)
@@ -177,7 +178,7 @@ def _judge(
     verdict = verdict_on(history)
     nil_is_ambiguous = nil is None and history.from_jepsen and model in REGISTER_MODELS
     if nil_is_ambiguous and verdict.outcome == VIOLATED:
-        return _reconsider_nil(history, verdict, verdict_on)
+        return _reconsider_nil(history, model, verdict, verdict_on)
     return history, verdict
 
 
@@ -200,7 +201,7 @@ def _judge_transactions(
 
 
 def _reconsider_nil(
-    history: History, strict_verdict: Any, verdict_on: Callable[[History], Any]
+    history: History, model: str, strict_verdict: Any, verdict_on: Callable[[History], Any]
 ) -> tuple[History, Any]:
     """Check whether a violation depends on what a read of nil means.
 
@@ -215,6 +216,9 @@ def _reconsider_nil(
     lenient_history = history.with_unknown_nil()
     lenient_verdict = verdict_on(lenient_history)
     if lenient_verdict.outcome == VIOLATED:
+        # With --initial, reads of nil count as unknown. So only this verdict can point to it.
+        if find_other_start(lenient_history, model, _strongest(lenient_verdict), verdict_on):
+            return lenient_history, lenient_verdict
         return history, strict_verdict
 
     blamed_operation = getattr(strict_verdict, "operation", None)
@@ -232,8 +236,10 @@ def _reconsider_nil(
         "violation. If it means that the result is unknown, as in Knossos (--nil unknown), the "
         f"verdict is “{lenient_verdict.outcome}”."
     )
-    # With --consistency all, `strict_verdict` is a table of verdicts.
-    verdict = (
-        strict_verdict if isinstance(strict_verdict, Verdict) else strict_verdict["linearizable"]
-    )
+    verdict = _strongest(strict_verdict)
     return history, Verdict(verdict.consistency, verdict.model, UNKNOWN, explanation)
+
+
+def _strongest(verdict: Any) -> Verdict:
+    """Return a verdict itself, or the first of the table that `--consistency all` makes."""
+    return verdict if isinstance(verdict, Verdict) else verdict["linearizable"]

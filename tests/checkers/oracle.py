@@ -1,6 +1,5 @@
 """Random small histories, and a brute-force linearizability checker to compare labkit's with."""
 
-from itertools import permutations
 from random import Random
 
 from labkit.checkers import History
@@ -165,4 +164,8 @@ def _has_valid_order(operations, judge, state, done):
     return False
 
 
-__all__ = ["ASKED", "corrupted", "events_of", "linearizable_by_brute_force", "permutations"]
+def expected_outcome(history: History, is_allowed: bool) -> str:
+    """Return the outcome for a history that is judged alone, given whether the model allows it."""
+    if not is_allowed:
+        return "violated"
+    return "holds" if any(op.type == "ok" for op in history) else "unknown"

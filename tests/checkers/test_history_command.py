@@ -66,7 +66,6 @@ def test_exit_status_is_2_if_the_verdict_is_unknown(tmp_path):
     ("text", "options", "complaint"),
     [
         ("nonsense", ["--model", "kv"], "h.jsonl, line 1: this is not JSON or EDN"),
-        ("", ["--model", "kv"], "has no operations"),
         (
             '{"process": 1, "type": "invoke", "f": "jump"}',
             ["--model", "kv"],

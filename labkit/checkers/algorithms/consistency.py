@@ -29,6 +29,7 @@ from typing import Any
 
 from labkit.checkers.algorithms.convergence import Conclusion, check_eventual
 from labkit.checkers.algorithms.linearizability import linearizable
+from labkit.checkers.algorithms.review import reviewed
 from labkit.checkers.algorithms.sessions import GUARANTEES, first_stale_read
 from labkit.checkers.algorithms.unwritten import (
     MAX_EVIDENCE_STEPS,
@@ -142,11 +143,18 @@ def consistent(
     if consistency == "linearizable":
         return linearizable(history, model, max_steps=max_steps)
 
-    operations = [op for op in history if op.type != "fail"]
-    model = resolve_model(model, operations, history)
-    with judging(model, operations, history.place):
-        conclusion = _conclude(operations, model, consistency, max_steps)
-    return Consistent(consistency, model_name(model), *conclusion)
+    def check(history: History) -> Consistent:
+        operations = [op for op in history if op.type != "fail"]
+        specification = resolve_model(model, operations, history)
+        with judging(specification, operations, history.place):
+            conclusion = _conclude(operations, specification, consistency, max_steps)
+        return Consistent(consistency, model_name(specification), *conclusion)
+
+    return reviewed(history, model, check, _undecided)
+
+
+def _undecided(verdict: Consistent, why: str) -> Consistent:
+    return Consistent(verdict.consistency, verdict.model, UNKNOWN, why)
 
 
 def _conclude(operations: list[Op], model: Any, consistency: str, max_steps: int) -> Conclusion:

@@ -12,11 +12,13 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labkit.checkers.algorithms.greedy import linearize_greedily
 from labkit.checkers.algorithms.memory import MAX_MEMORY
 from labkit.checkers.algorithms.pruning import add_register_constraints, add_upcoming_reads
+from labkit.checkers.algorithms.review import reviewed
 from labkit.checkers.algorithms.search import (
     SearchPlan,
     SearchProgress,
@@ -145,13 +147,30 @@ def linearizable(
 
     Returns:
         The verdict, with a linearization or the operation that cannot be explained. It is "unknown"
-        if the steps or the memory run out, and it is the same on every machine.
+        if the steps or the memory run out, or if no operation succeeded (except in a search or a
+        lab). It is the same on every machine.
 
     Raises:
         LabkitError: The model does not support an operation of the history, or raises an exception.
     """
     if not isinstance(history, History):
         history = History(history)
+    check = partial(_check_history, model=model, max_steps=max_steps)
+    return reviewed(history, model, check, _undecided)
+
+
+def _undecided(verdict: Linearizability, why: str) -> Linearizability:
+    return Linearizability(
+        consistency=verdict.consistency,
+        model=verdict.model,
+        outcome=UNKNOWN,
+        why=why,
+        linearizations={},
+        operations=verdict.operations,
+    )
+
+
+def _check_history(history: History, model: Any, max_steps: int) -> Linearizability:
     operations = [op for op in history if op.type != "fail"]
     model = resolve_model(model, operations, history)
     with judging(model, operations, history.place):

@@ -12,12 +12,14 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from math import inf
 from typing import Any
 
+from labkit.checkers.algorithms.review import doubt_about_order
 from labkit.checkers.histories.history import History
 from labkit.checkers.histories.operation import REGISTER_READS, Op, completion_index
+from labkit.errors import Undecided
 
 ADDITIONS = ("add", "append")
 _REMOVALS = ("delete", "remove")
@@ -121,16 +123,29 @@ def lost_writes(history: History) -> list[Op]:
 
     Only reads that begin after the last acknowledged write can show a loss, so end a workload with
     a read of each key.
+
+    Raises:
+        Undecided: The times contradict the order of the events, and sorting changes the count.
     """
-    return Staleness(history).lost
+    return _find_in_either_order(history, lambda history: Staleness(history).lost)
 
 
 def stale_reads(history: History) -> list[Op]:
     """Return the reads that miss a write which had taken effect before they began, in order.
 
     Missing a lost write (see `lost_writes`) does not make a read stale.
+
+    Raises:
+        Undecided: As for `lost_writes`.
     """
-    return list(Staleness(history).stale)
+    return _find_in_either_order(history, lambda history: list(Staleness(history).stale))
+
+
+def _find_in_either_order(history: History, find: Callable[[History], list[Op]]) -> list[Op]:
+    operations = find(history)
+    if doubt := doubt_about_order(history, len(operations), lambda other: len(find(other))):
+        raise Undecided(doubt)
+    return operations
 
 
 def _began_during_partition(op: Op, history: History) -> bool:

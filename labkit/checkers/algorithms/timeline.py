@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 from labkit.checkers.algorithms.linearizability import linearizable
+from labkit.checkers.algorithms.review import NO_SUCCESS, doubt_about_order, hint_at_initial
 from labkit.checkers.algorithms.staleness import ADDITIONS, Staleness
 from labkit.checkers.histories.diagram import image
 from labkit.checkers.histories.fault_periods import FaultPeriod
@@ -15,6 +17,7 @@ from labkit.checkers.histories.history import History
 from labkit.checkers.histories.models import MODELS, KeyValueSpec
 from labkit.checkers.histories.operation import REGISTER_READS, Op, completion_index, show
 from labkit.checkers.histories.runner import MAX_STEPS_PER_RUN
+from labkit.checkers.histories.tally import has_success
 from labkit.checkers.histories.timeline_picture import (
     STATUS_STYLES,
     DisplayTimes,
@@ -155,9 +158,21 @@ def timeline(
             f"timeline needs a History, such as History.of(cluster), not a {type(history).__name__}"
         )
 
+    def check(history: History) -> Timeline:
+        return _check_history(history, model, title, consistency, max_steps)
+
+    result = check(history)
+    if doubt := doubt_about_order(history, result.outcome, lambda other: check(other).outcome):
+        return Timeline(history, title, default_statuses(history), sentence=doubt)
+    return result
+
+
+def _check_history(
+    history: History, model: Any, title: str, consistency: str | None, max_steps: int
+) -> Timeline:
     result = Timeline(history, title, default_statuses(history))
-    if not any(op.type == "ok" for op in history):
-        result.sentence = "No operation succeeded, so there is nothing to judge."
+    if not has_success(history):
+        result.sentence = NO_SUCCESS
     elif all(op.f == "txn" for op in history) and (model is None or isinstance(model, str)):
         _check_transactions(result, model, consistency or "strict-serializable", max_steps)
     elif consistency not in (None, "linearizable"):
@@ -230,6 +245,8 @@ def _check_objects(result: Timeline, model: Any, max_steps: int) -> None:
         conclusion = "The history is linearizable."
     else:
         conclusion = "The search could not decide whether it is linearizable."
+        if history.time_leap:
+            conclusion = verdict.why
     result.sentence = f"{result.sentence} {conclusion}".strip()
 
 
@@ -328,9 +345,15 @@ def _check_transactions(
     else:
         summary = f"No anomaly was found in {committed_phrase}."
 
-    result.sentence = f"{summary} {_describe_levels(verdict.levels)}"
+    result.sentence = f"{summary} {_describe_levels(verdict.levels)}".strip()
     if verdict.outcome == UNKNOWN:
         result.sentence += f" {verdict.why}"
+    elif verdict.outcome == VIOLATED:
+        check = partial(
+            serializable, model=verdict.model, consistency=consistency, max_steps=max_steps
+        )
+        if hint := hint_at_initial(history, verdict.model, verdict, check):
+            result.sentence += f" {hint}"
 
 
 def _describe_levels(levels: dict[str, str]) -> str:
@@ -342,7 +365,7 @@ def _describe_levels(levels: dict[str, str]) -> str:
         clauses.append(f"satisfies {satisfied_levels[-1]}")
     if violated_levels:
         clauses.append(f"violates {violated_levels[0]}")
-    return f"The history {' but '.join(clauses)}."
+    return f"The history {' but '.join(clauses)}." if clauses else ""
 
 
 # --- Wording

@@ -12,8 +12,8 @@ observations", VLDB 2020, which builds on Adya, "Weak consistency", 1999:
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, replace
 from typing import Any
 
 import networkx as nx
@@ -29,6 +29,7 @@ from labkit.checkers.algorithms.executions import (
     graph_proves_snapshot_isolation,
     has_snapshot_execution,
 )
+from labkit.checkers.algorithms.review import in_time_order, reviewed
 from labkit.checkers.algorithms.versions import VersionHistory, infer_versions
 from labkit.checkers.histories.anomalies import ALLOWED_BY, Anomaly, Dependency
 from labkit.checkers.histories.diagram import cycle_picture, image
@@ -268,9 +269,39 @@ def serializable(
         raise LabkitError(
             f"unknown transaction workload {model!r}: choose list-append or rw-register"
         )
-    with collector_paused():
-        versions = infer_versions(history, model, linearizable_keys)
-        return _check_isolation(versions, model, consistency, StepBudget(max_steps))
+
+    def check(history: History) -> Isolation:
+        with collector_paused():
+            versions = infer_versions(history, model, linearizable_keys)
+            return _check_isolation(versions, model, consistency, StepBudget(max_steps))
+
+    verdict = reviewed(history, model, check, _undecided)
+    return _without_doubtful_levels(verdict, history, check)
+
+
+def _undecided(verdict: Isolation, why: str) -> Isolation:
+    levels = dict.fromkeys(LEVELS, UNKNOWN)
+    return replace(
+        verdict, outcome=UNKNOWN, why=why, levels=levels, anomalies=(), order=(), involved=()
+    )
+
+
+def _without_doubtful_levels(
+    verdict: Isolation, history: History, check: Callable[[History], Isolation]
+) -> Isolation:
+    """Make the other levels unknown whose outcome changes if the events are sorted by time."""
+    if not history.time_leap or (sorted_history := in_time_order(history)) is None:
+        return verdict
+    sorted_levels = check(sorted_history).levels
+    levels = {
+        level: outcome if outcome == sorted_levels[level] else UNKNOWN
+        for level, outcome in verdict.levels.items()
+    }
+    anomalies = tuple(
+        anomaly for anomaly in verdict.anomalies if levels[rules_out(anomaly.name)[0]] == VIOLATED
+    )
+    involved = verdict.involved if anomalies else ()
+    return replace(verdict, levels=levels, anomalies=anomalies, involved=involved)
 
 
 def rules_out(name: str) -> list[str]:

@@ -19,8 +19,8 @@ Its entries are:
   was read, if any.
 - `result`: In an "ok", the return value if it differs from `value`. For "cas", false or 0 means
   that the comparison failed.
-- `time`: Seconds, or nanoseconds if the times are large integers. Used only for display. The
-  checkers go by the order of the events.
+- `time`: Seconds, or nanoseconds if the times are large integers. The checkers go by the order of
+  the events. If the times contradict it and sorting changes the verdict, the verdict is unknown.
 
 Values and keys compare as in JSON: 1 and 1.0 are the same, but 1 and true are not.
 
@@ -48,6 +48,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labkit.checkers.histories.event_order import find_time_leap
 from labkit.checkers.histories.fault_periods import (
     TRACE_KINDS,
     FaultPeriod,
@@ -60,6 +61,7 @@ from labkit.checkers.histories.operation import REGISTER_READS, Op, freeze
 from labkit.checkers.histories.pairing import pair_events
 from labkit.checkers.histories.runner import collector_paused
 from labkit.checkers.histories.semantics import Meaning, by_name, history_event
+from labkit.checkers.histories.tally import tally_history
 from labkit.client import Operation
 from labkit.display import Displayable
 from labkit.engine.data.values import plain
@@ -88,13 +90,14 @@ class History(Displayable):
             or operations from `cluster.history`, which `by_name` interprets.
         independent: Whether each value is a pair [key, value], as in Jepsen's independent
             workloads and Maelstrom's lin-kv. By default, this is assumed if no event has a key and
-            even reads are invoked with pairs.
+            even reads are invoked with pairs. A mixture of pairs and other values is refused.
         initial: The value of every key before the first operation. For transactions, it can be a
             dict of the keys that have one.
 
     Attributes:
         events: The events, as dicts.
         operations: The operations, in order of invocation.
+        time_leap: Where the times contradict the order of the events, as text, or "".
         from_jepsen: Whether the history was read from a file in one of Jepsen's formats.
 
     Raises:
@@ -126,7 +129,7 @@ class History(Displayable):
         initial: Any = None,
     ):
         self.initial = initial
-        self._independent = independent
+        self.independent = independent
         if isinstance(events, Trace) or not isinstance(events, Iterable):
             raise LabkitError(
                 f"a {type(events).__name__} is not a history: pass cluster.history, or "
@@ -134,7 +137,7 @@ class History(Displayable):
             )
         items: list[Any] = parse_diagram(events) if isinstance(events, str) else list(events)
         if items and all(isinstance(item, Operation) for item in items):
-            self._independent = False
+            self.independent = False
             items = _events_of_operations(items)
         self._set_events(items)
 
@@ -151,9 +154,9 @@ class History(Displayable):
           as `#jepsen.history.Op` are dropped.
         - Jepsen's `history.txt` or `jepsen.log`. Lines that are not operations are passed over.
 
-        The order of the lines counts, even if times step back. But in a file of 12 events or more,
-        a leap back over half of the history is refused. A completion without `f` has that of its
-        invocation. A read of nil is a value like any other; see `with_unknown_nil`.
+        The order of the lines counts, even if times step back a little. In a file of 12 events or
+        more, a leap back over half of the history is refused. A completion without `f` has that of
+        its invocation. A read of nil is a value like any other; see `with_unknown_nil`.
 
         Args:
             path: The file, or "-" for standard input.
@@ -208,7 +211,9 @@ class History(Displayable):
     def _set_events(self, events: list[Any]) -> None:
         self.events = events
         with collector_paused():
-            self.operations: list[Op] = pair_events(events, self.place, self._independent)
+            self.operations: list[Op] = pair_events(events, self.place, self.independent)
+            self.time_leap = find_time_leap(events, self.operations, self.place)
+        tally_history(self.operations)
 
     @cached_property
     def faults(self) -> list[FaultPeriod]:

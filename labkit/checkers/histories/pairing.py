@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from itertools import pairwise
 from typing import Any
 
 from labkit.checkers.histories.operation import READS, UNKNOWN, Op, freeze
@@ -14,9 +13,6 @@ NEMESIS = ("nemesis", ":nemesis")  # the names of the process that injects fault
 _EVENT_TYPES = ("invoke", "ok", "fail", "info")
 # The operations whose `result` says whether they succeeded.
 _CONDITIONAL_OPERATIONS = ("cas", "acquire", "release")
-# `_check_time_order` skips a history with fewer timestamps than this, because there even a small
-# step back in time may span half of the history.
-_MIN_TIMES_FOR_ORDER_CHECK = 12
 
 # The valid types of an event's entries. Building these unions for each event would be slow.
 _OPERATION_NAME_TYPES = str | None
@@ -42,9 +38,8 @@ def pair_events(events: list[Any], place: Place, independent: bool | None) -> li
     for index, event in enumerate(events):
         if problem := _event_problem(event):
             raise LabkitError(f"{place(index)}: {problem}")
-    _check_time_order(events, place)
     if independent is None:
-        independent = _looks_independent(events)
+        independent = _looks_independent(events, place)
 
     operations = [
         _make_op(invocation, completion, independent, place)
@@ -117,7 +112,7 @@ def _make_op(
             if op_type != "info":
                 completion_index = index
             if op_type == "ok":
-                result = _result_of(request["f"], completion, independent, place)
+                result = _result_of(request["f"], key, completion, independent, place)
     except RecursionError:
         raise LabkitError(f"{place(invocation_index)}: the lists are nested too deeply") from None
 
@@ -135,13 +130,18 @@ def _make_op(
     )
 
 
-def _result_of(f: str, completion: _IndexedEvent, independent: bool, place: Place) -> Any:
+def _result_of(f: str, key: Any, completion: _IndexedEvent, independent: bool, place: Place) -> Any:
     """Return the result in an "ok" event: a `bool` if it means yes or no, or else frozen data."""
     index, response = completion
     if "result" in response:
         result = response["result"]
-    elif independent:
-        _, result = _split_pair(response, index, place)
+    elif independent and ("value" in response or f in READS):
+        completed_key, result = _split_pair(response, index, place)
+        if freeze(completed_key) != key:
+            raise LabkitError(
+                f"{place(index)}: the invocation has key {key!r}, but the completion has key "
+                f"{completed_key!r}"
+            )
     else:
         result = response.get("value")
 
@@ -164,25 +164,78 @@ def _split_pair(event: dict[str, Any], index: int, place: Place) -> tuple[Any, A
     return pair[0], pair[1]
 
 
-def _looks_independent(events: list[Any]) -> bool:
-    """Guess whether the values of a history are pairs [key, value]."""
-    client_events = [event for event in events if event["process"] not in NEMESIS]
-    if any("key" in event for event in client_events):
-        return False
-    values = [event.get("value") for event in client_events if event["type"] in ("invoke", "ok")]
-    if not all(map(_is_pair, values)):
+def _looks_independent(events: list[Any], place: Place) -> bool:
+    """Guess whether the values of a history are pairs [key, value].
+
+    Raises:
+        LabkitError: Some are such pairs, and others are not.
+    """
+    hints = [
+        index for index, event in enumerate(events) if "key" not in event and _hints_at_key(event)
+    ]
+    if not hints:
         return False
 
-    # Pairs alone prove nothing, because they could be the values written. But a read, an acquire
-    # and a release need no pair, and the argument of a plain cas contains no second pair.
-    for event in client_events:
-        if event["type"] == "invoke":
-            f = event.get("f")
-            if f in READS or f in ("acquire", "release"):
-                return True
-            if f == "cas" and _is_pair(event["value"][1]):
-                return True
-    return False
+    misfits = [
+        index
+        for index, event in enumerate(events)
+        if event["process"] not in NEMESIS and _lacks_pair(event)
+    ]
+    if not misfits:
+        return True
+
+    # The hints may be plain values that happen to be lists of two. But a cas that is no pair at all
+    # is not plain either.
+    clear_hints = [index for index in hints if _shows_key(events[index])]
+    if not clear_hints and not any(_is_flat_cas(events[index]) for index in misfits):
+        return False
+    example = (clear_hints or hints)[0]
+    misfit = events[misfits[0]]
+    form = "[key, [old, new]]" if misfit.get("f") == "cas" else "[key, value]"
+    found = "the event has a 'key'" if "key" in misfit else f"it is {misfit.get('value')!r}"
+    raise LabkitError(
+        f"{place(misfits[0])}: in this history a value must be a pair {form}, but here {found}. "
+        f"The value {events[example]['value']!r} ({place(example)}) is such a pair; if it is not "
+        "meant as one, pass --plain, or independent=False in Python"
+    )
+
+
+def _hints_at_key(event: dict[str, Any]) -> bool:
+    """Return whether an event is an invocation with a pair that its operation does not need.
+
+    Pairs alone prove nothing, because they could be the values written. But a read, an acquire and
+    a release need no pair, and the argument of a plain cas contains no second pair.
+    """
+    if event["process"] in NEMESIS or event["type"] != "invoke":
+        return False
+    value: Any = event.get("value")
+    if not _is_pair(value) or _is_list_of_steps(value):
+        return False
+    f = event.get("f")
+    return f in READS or f in ("acquire", "release") or (f == "cas" and _is_pair(value[1]))
+
+
+def _shows_key(invocation: dict[str, Any]) -> bool:
+    """Return whether a hint is clear, like a read of ["x", nil] or a cas of ["x", [1, 2]].
+
+    Otherwise a read may just repeat its result, and a cas may replace nil or a list with a list.
+    """
+    first, second = invocation["value"]
+    if invocation["f"] == "cas":
+        return isinstance(first, str | int)
+    return second is None
+
+
+def _lacks_pair(event: dict[str, Any]) -> bool:
+    if "key" in event:
+        return True
+    needs_pair = event["type"] == "invoke" or (event["type"] == "ok" and "value" in event)
+    return needs_pair and not _is_pair(event.get("value"))
+
+
+def _is_flat_cas(event: dict[str, Any]) -> bool:
+    is_cas = event["type"] == "invoke" and event.get("f") == "cas"
+    return is_cas and not _is_pair(event.get("value"))
 
 
 def _is_pair(value: Any) -> bool:
@@ -190,30 +243,6 @@ def _is_pair(value: Any) -> bool:
 
 
 # --- Validation. Each `_problem` function returns an error message, or "" if all is well.
-
-
-def _check_time_order(events: list[Any], place: Place) -> None:
-    """Reject a history that seems to consist of several logs, one after the other.
-
-    Threads read the clock before they log, so times may step back a little. A leap back over half
-    of the history means that logs were joined, and then the order of the events says nothing about
-    real time.
-    """
-    times = {
-        index: event["time"]
-        for index, event in enumerate(events)
-        if isinstance(event.get("time"), _TIME_TYPES)
-    }
-    if len(times) < _MIN_TIMES_FOR_ORDER_CHECK:
-        return
-
-    half_duration = (max(times.values()) - min(times.values())) / 2
-    for (_, previous_time), (index, time) in pairwise(times.items()):
-        if previous_time - time > half_duration:
-            raise LabkitError(
-                f"{place(index)}: the time leaps back from {previous_time} to {time}; sort the "
-                "events by time"
-            )
 
 
 # This is a flat list of independent checks, and it runs for every event.

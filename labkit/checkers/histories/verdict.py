@@ -35,7 +35,8 @@ class Verdict(Assertable, Displayable):
         consistency: The name of the consistency model, such as "linearizable".
         model: The name of the sequential specification, such as "register".
         outcome: "holds", "violated" or "unknown". It is "unknown" if the checker ran out of steps
-            or memory, or the history is ambiguous.
+            or memory, if the history is ambiguous, or if no operation succeeded. In a search or a
+            lab, a run without a success holds.
         why: An explanation of the outcome.
 
     Example:

@@ -11,7 +11,7 @@ from labkit import LabkitError
 from labkit.checkers import History, consistency, consistent, linearizable
 from labkit.checkers.algorithms.consistency import IMPLIES
 from labkit.checkers.algorithms.sessions import GUARANTEES
-from tests.checkers.oracle import events_of
+from tests.checkers.oracle import events_of, expected_outcome
 
 
 def parse_history(text):
@@ -212,7 +212,7 @@ def test_verdicts_on_small_histories_match_brute_force(seed, size, model):
     history = random_history(seed, size)
     verdict = consistent(history, "kv", model)
     judge = by_brute_force_versions if model in GUARANTEES else by_brute_force
-    assert verdict.outcome == ("holds" if judge(history, model) else "violated"), (
+    assert verdict.outcome == expected_outcome(history, judge(history, model)), (
         list(history),
         verdict,
     )
@@ -224,7 +224,7 @@ def test_verdicts_on_small_histories_match_brute_force(seed, size, model):
 @settings(max_examples=40)
 def test_linearizable_histories_violate_no_model(seed, model):
     history = History(events_of(model, Random(seed), 14, clients=3, keys=2))
-    assert linearizable(history, model)
+    assert linearizable(history, model).outcome == expected_outcome(history, True)
     for name in [name for name in IMPLIES if "eventual" not in name]:
         assert consistent(history, model, name).outcome != "violated", name
 

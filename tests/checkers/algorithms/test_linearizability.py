@@ -12,7 +12,13 @@ from hypothesis import strategies as st
 from labkit import LabkitError
 from labkit.checkers import History, consistent, linearizable
 from labkit.checkers.algorithms.explain import explain_violation
-from tests.checkers.oracle import ASKED, corrupted, events_of, linearizable_by_brute_force
+from tests.checkers.oracle import (
+    ASKED,
+    corrupted,
+    events_of,
+    expected_outcome,
+    linearizable_by_brute_force,
+)
 from tests.harness.audit import in_audit
 
 
@@ -84,7 +90,7 @@ def test_registers(name):
 def test_histories_of_a_correct_object_are_linearizable(model, seed, size, clients):
     history = History(events_of(model, Random(seed), size, clients, keys=2))
     verdict = linearizable(history, model)
-    assert verdict.outcome == "holds", verdict
+    assert verdict.outcome == expected_outcome(history, True), verdict
     for key, order in verdict.linearizations.items():
         check_order(order, [op for op in history if op.key == key])
 
@@ -111,10 +117,8 @@ def test_verdicts_on_corrupted_histories_match_brute_force(count):
             corrupted(events_of(model, rng, rng.randint(2, 8), clients=4, keys=1 + seed % 2), rng)
         )
         verdict = linearizable(history, model)
-        assert (verdict.outcome == "holds") is linearizable_by_brute_force(history, model), (
-            seed,
-            verdict,
-        )
+        is_allowed = linearizable_by_brute_force(history, model)
+        assert verdict.outcome == expected_outcome(history, is_allowed), (seed, verdict)
         outcomes[verdict.outcome] += 1
         types.update(op.type for op in history)
     assert outcomes["violated"] > count / 20
@@ -139,7 +143,8 @@ def test_verdicts_on_appends_of_distinct_words_match_brute_force(seed, size, cli
         patch.setitem(ASKED, "kv", ask)
         history = History(corrupted(events_of("kv", rng, size, clients, lost=lost), rng))
     verdict = linearizable(history, "kv")
-    assert (verdict.outcome == "holds") is linearizable_by_brute_force(history, "kv"), verdict
+    is_allowed = linearizable_by_brute_force(history, "kv")
+    assert verdict.outcome == expected_outcome(history, is_allowed), verdict
 
 
 def test_a_read_of_an_unwritten_value_is_found_despite_high_concurrency():

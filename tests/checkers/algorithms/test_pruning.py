@@ -12,7 +12,7 @@ from labkit.checkers.algorithms.explain import explain_violation
 from labkit.checkers.histories.models import KeyValueModel, QueueModel, resolve_model, start_of
 from labkit.checkers.histories.operation import UNKNOWN
 from tests.checkers.algorithms.test_linearizability import check_order, parse_history
-from tests.checkers.oracle import linearizable_by_brute_force
+from tests.checkers.oracle import expected_outcome, linearizable_by_brute_force
 from tests.harness.audit import in_audit
 
 WORDS = ["", "a", "a", "b", "ab", "ba"]
@@ -118,9 +118,8 @@ def test_verdicts_on_small_histories_match_brute_force(workload, seeds):
             swap_answers(events, rng)
         history = History(events, independent=False)
         verdict = linearizable(history, model)
-        assert verdict.outcome == (
-            "holds" if linearizable_by_brute_force(history, model) else "violated"
-        ), seed
+        is_allowed = linearizable_by_brute_force(history, model)
+        assert verdict.outcome == expected_outcome(history, is_allowed), seed
         if verdict:
             check_order(verdict.linearization, history)
         outcomes[verdict.outcome] += 1

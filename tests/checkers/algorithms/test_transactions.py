@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from labkit import LabkitError
 from labkit.checkers import History, serializable
 from labkit.checkers.algorithms.transactions import LEVELS, rules_out
+from tests.checkers.oracle import expected_outcome
 
 
 def step(word):
@@ -320,7 +321,8 @@ def random_history(rng, size, lists=True, clients=4, keys="xy", spoil=0, lost=0.
 def test_serial_executions_pass_every_level(seed, size, lists):
     history = random_history(Random(seed), size, lists)
     verdict = serializable(history, "list-append" if lists else "rw-register")
-    assert set(verdict.levels.values()) == {"holds"} and not verdict.anomalies, verdict
+    assert set(verdict.levels.values()) == {expected_outcome(history, True)}, verdict
+    assert not verdict.anomalies
     assert replays(verdict, lists)
 
 
@@ -441,7 +443,7 @@ def test_verdicts_on_small_histories_match_brute_force(seed, size, lists, spoil,
         "snapshot-isolation": by_brute_force_snapshots(history, lists),
     }
     for level, holds in expected.items():
-        assert verdict.levels[level] == ("holds" if holds else "violated"), (
+        assert verdict.levels[level] == expected_outcome(history, holds), (
             level,
             verdict,
             list(map(str, history)),
