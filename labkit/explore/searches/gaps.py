@@ -7,7 +7,7 @@ approached, or a rule had nothing to check.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from labkit.checkers.runs.inferred_evidence import ReadWatcher
@@ -45,11 +45,11 @@ class Gap(NamedTuple):
 
 def find_gaps(experiment: Experiment, coverage: Coverage) -> list[Gap]:
     """Return the gaps of a search, whose runs had this coverage."""
-    gaps = [*_gaps_in_model(experiment, coverage), *_gaps_in_time(experiment, coverage)]
-    for rule in experiment.rules:
-        if gap := gap_of_rule(rule, experiment, coverage):
-            gaps.append(gap)
-    return gaps
+    return [
+        *_gaps_in_model(experiment, coverage),
+        *_gaps_in_time(experiment, coverage),
+        *gaps_in_rules(experiment.rules, experiment, coverage),
+    ]
 
 
 def _gaps_in_model(experiment: Experiment, coverage: Coverage) -> list[Gap]:
@@ -136,7 +136,46 @@ def _how_to_lengthen(experiment: Experiment) -> str:
     return "Make more runs. A run is only as long as its budget allows, so steps= may be too low."
 
 
-def gap_of_rule(rule: Property, experiment: Experiment, coverage: Coverage) -> Gap | None:
+def gaps_in_rules(
+    rules: Sequence[Property], experiment: Experiment, coverage: Coverage
+) -> list[Gap]:
+    """Return a gap for each rule that had nothing to check, and one if no history had a success."""
+    gaps = [gap for rule in rules if (gap := _gap_of_rule(rule, experiment, coverage))]
+    is_reported = not coverage.has_replies and any(map(is_of_clients, rules))
+    if is_reported or not _lacks_success(rules, coverage):
+        return gaps
+
+    if coverage.has_acceptance:
+        cause = "The nodes answered, but no operation in a judged history has the type “ok”."
+    elif coverage.has_replies:
+        cause = "Every reply was an error or a refusal."
+    else:
+        cause = "No client got a reply."
+    advice = (
+        f"{cause} Failed and unanswered operations fit every consistency model. Pass a workload "
+        "with requests that can succeed, or find out why these do not."
+    )
+    return [*gaps, Gap("no operation in the clients' history succeeded", advice)]
+
+
+def _lacks_success(rules: Sequence[Property], coverage: Coverage) -> bool:
+    """Return whether the verdict rests on the history of requests of which none succeeded.
+
+    A search that judges no history needs no success: its requests may have no reply by design.
+    """
+    histories = coverage.histories
+    is_about_history = histories.has_history or any(map(_has_history_handler, rules))
+    if not (is_about_history and coverage.has_requests) or histories.has_success:
+        return False
+    # A rule may have left every request out of its history. Then only the replies can tell.
+    return histories.has_operations or not coverage.has_acceptance
+
+
+def _has_history_handler(rule: Property) -> bool:
+    return isinstance(rule, Rule) and any(each.trigger == "history" for each in rule.handlers)
+
+
+def _gap_of_rule(rule: Property, experiment: Experiment, coverage: Coverage) -> Gap | None:
     """Return a gap if a rule had nothing to check in a search with this coverage."""
     finding = f"the rule {name_of(rule)} checked nothing"
     if isinstance(rule, Rule):
