@@ -101,11 +101,6 @@ class CheckedHistory(Observer):
         # A reply may be unhashable, so the observer's value holds its key. This maps keys back.
         self._replies: dict[Any, Any] = {}
 
-    @property
-    def has_replies(self) -> bool:
-        """Whether a client got a reply on any path so far."""
-        return bool(self._replies)
-
     def answer(self, envelope: Envelope) -> Any:
         key = freeze(envelope.message)
         self._replies[key] = envelope.message
