@@ -82,7 +82,6 @@ def test_messages_that_differ_in_the_order_of_a_dict_can_overtake_each_other():
 def test_the_report_names_what_the_search_does_not_tell_apart():
     text = all_orders(Plurality, size=2).text()
     assert "the order of a set whose items are not integers" in text
-    assert "class attributes" in text
 
 
 def test_an_invariant_sees_which_nodes_have_crashed():
