@@ -12,27 +12,27 @@ from contextlib import AbstractContextManager
 from functools import partial
 
 from labkit.cluster import Cluster
-from labkit.cluster.memory.cluster_memory import ClusterMemory, on_new_cluster
-from labkit.cluster.memory.first_values import FirstValue
-from labkit.cluster.memory.separation import Separation, behave_alike
+from labkit.cluster.memory.cluster_memory import on_new_cluster
+from labkit.cluster.memory.separation import SeparateBoots
+from labkit.cluster.memory.shared_variables import Saved, SharedVariable
 from labkit.cluster.memory.variables import name_variables
-from labkit.cluster.memory.watch import Watch
+from labkit.cluster.memory.watch import Watch, Watches
 from labkit.engine.trace.trace import Trace
-from labkit.explore.runs.sharing import (
-    Sharing,
-    copies_note,
-    is_seen_as_attribute,
-    learning_through,
-    uncopyable_among,
-)
+from labkit.explore.runs.sharing import Sharing, sharing_through, uncopyable_among
 
 
 class TaskWatch:
-    """Watches the variables outside the nodes, while a task is checked as usual."""
+    """Watches the variables outside the nodes, while a task is checked as usual.
 
-    def __init__(self) -> None:
+    Attributes:
+        traces: The traces of the check's clusters, if they `are_kept`.
+    """
+
+    def __init__(self, *, are_kept: bool = False) -> None:
+        self.traces: list[Trace] = []
+        self._are_kept = are_kept
         self._has_variables = False
-        self._watch = Watch()
+        self._watches = Watches()
 
     def watching(self) -> AbstractContextManager[None]:
         """Return the context in which to make the check."""
@@ -41,24 +41,21 @@ class TaskWatch:
     @property
     def has_variables(self) -> bool:
         """Whether the nodes of some cluster can reach a variable that may change."""
-        return bool(self._changed()) or self._has_variables
+        return self._has_variables or bool(self._watches.suspects())
 
-    def notes(self, own_code: Sequence[str]) -> list[str]:
-        """Return what a learner whose check has failed should know about their variables."""
-        names = name_variables((first.place.variable for first in self._changed()), own_code)
-        shared_note = names and (
+    def note(self, own_code: Sequence[str]) -> str:
+        """Name the variables in the learner's code that have changed, or return ""."""
+        names = name_variables((each.place.variable for each in self._watches.suspects()), own_code)
+        return names and (
             f"Your code has changed state that all nodes and runs share: {names}. To give each "
             "node its own, create it in `start`, as an attribute of `self`."
         )
-        return list(filter(None, [shared_note, copies_note(self._watch)]))
 
     def _add(self, cluster: Cluster) -> None:
-        self._has_variables |= bool(self._watch.of(cluster.memory).first_values)
-
-    def _changed(self) -> list[FirstValue]:
-        for watch in self._watch.programs:
-            watch.look()
-        return [first for watch in self._watch.programs for first in watch.changed]
+        cluster.memory.share_class_bodies()
+        self._has_variables |= bool(self._watches.of(cluster.memory).starts)
+        if self._are_kept:
+            self.traces.append(cluster.trace)
 
 
 def find_sharing(passes: Callable[[], bool]) -> Sharing | None:
@@ -67,60 +64,55 @@ def find_sharing(passes: Callable[[], bool]) -> Sharing | None:
     Args:
         passes: Makes the check, and returns whether it has passed. Its program has not run yet.
     """
-    separate_runs = _SeparateRuns()
-    with on_new_cluster(separate_runs.add):
+    separate = _SeparateClusters()
+    with on_new_cluster(separate.add):
         passes_with_copies = passes()
-    if sharing := separate_runs.finish():
+    if sharing := separate.finish():
         return sharing
-    written = separate_runs.written
+    written = [variable for variable in separate.latest if variable.is_written]
     if not written:
         return None
 
-    # The check may fail merely because it reads a log, which stays empty with copies.
-    if not passes_with_copies and any(map(is_seen_as_attribute, written)):
-        return learning_through(written)
-    shared_traces: list[Trace] = []
-    with on_new_cluster(lambda cluster: shared_traces.append(cluster.trace)):
+    # Unless a node holds the variable, the check may have failed merely by reading an empty log.
+    if not passes_with_copies and any(boots.attributes for boots in separate.clusters):
+        return sharing_through(written)
+    shared = TaskWatch(are_kept=True)
+    with shared.watching():
         passes()
-    is_alike = all(map(behave_alike, shared_traces, separate_runs.traces))
-    return None if is_alike else learning_through(written)
+    is_alike = all(map(SeparateBoots.is_like, separate.clusters, shared.traces))
+    return None if is_alike else sharing_through(written)
 
 
-class _SeparateRuns:
-    """Gives each boot in all clusters of a check its own copy of all variables."""
+class _SeparateClusters:
+    """Gives each boot in all clusters of a check its own copy of all variables.
+
+    Attributes:
+        clusters: The boots of each cluster.
+        latest: The value of each variable when the latest cluster booted.
+    """
 
     def __init__(self) -> None:
-        self.traces: list[Trace] = []
-        self._watch = Watch()
-        self._separations: list[Separation] = []
-        self._first_values: set[FirstValue] = set()
-        self._uncopyable: set[FirstValue] = set()  # and changed
-
-    @property
-    def written(self) -> list[FirstValue]:
-        return [first for first in self._first_values if first.is_written]
+        self.clusters: list[SeparateBoots] = []
+        self.latest: dict[SharedVariable, Saved] = {}
+        self._watches = Watches()
 
     def add(self, cluster: Cluster) -> None:
-        self.traces.append(cluster.trace)
-        cluster.memory.before_first_boot = partial(self._separate, cluster.memory)
+        watch = self._watches.of(cluster.memory)
+        starts: dict[SharedVariable, Saved] = {}
+        cluster.memory.before_first_boot = partial(self._save, watch, starts)
+        cluster.memory.separate_boots = SeparateBoots(cluster.trace, watch.program, starts)
+        self.clusters.append(cluster.memory.separate_boots)
 
     def finish(self) -> Sharing | None:
-        for separation in self._separations:
-            separation.finish()
-        for watch in self._watch.programs:
-            watch.look()
-            self._uncopyable |= watch.changed
-        return uncopyable_among(self._uncopyable)
+        for boots in self.clusters:
+            boots.finish()
+        changed = filter(self.latest.__contains__, self._watches.suspects())
+        return uncopyable_among({variable: self.latest[variable] for variable in changed})
 
-    def _separate(self, memory: ClusterMemory) -> None:
-        watch = self._watch.of(memory)
+    def _save(self, watch: Watch, starts: dict[SharedVariable, Saved]) -> None:
         # The nodes change only their copies, so any other change is a setting of the check's.
         watch.look()
-        for first in watch.suspects:
-            if first.problem:
-                self._uncopyable.add(first)
-            elif first.place.value is not first.object or first.hash != watch.hashes[first]:
-                first.reset(first.place.value, watch.program)
-        self._first_values.update(watch.first_values)
-        memory.separation = Separation(watch.program, watch.first_values)
-        self._separations.append(memory.separation)
+        for variable, start in watch.starts.items():
+            saved = self.latest.get(variable, start)
+            starts[variable] = saved.or_newer(variable.place.value, watch.program)
+        self.latest |= starts

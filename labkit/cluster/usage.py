@@ -2,25 +2,35 @@
 
 from __future__ import annotations
 
+import builtins
 import dis
+from collections.abc import Iterator
 from functools import lru_cache
 from itertools import pairwise
 from types import CodeType
 from typing import NamedTuple
 
+from labkit.engine.runtime.lost_writes import MUTATORS
+from labkit.engine.runtime.result_uses import Bytecode
+
 # The `Access.subject` of an attribute of `self`, and of an expression that may well give a class.
 SELF = "<self>"
 SOME_CLASS = "<class>"
+# That of any other expression.
+SOMETHING = "<something>"
 
 _ATTRIBUTE_OPERATIONS = ("LOAD_ATTR", "STORE_ATTR", "DELETE_ATTR", "LOAD_SUPER_ATTR")
+# These change no collection, and do not keep it. Any other use only costs a needless copy.
+_READING_OPERATIONS = ("CONTAINS_OP", "COMPARE_OP", "TO_BOOL", "LIST_EXTEND", "UNPACK_SEQUENCE")
+_READING_FUNCTIONS = frozenset(dir(builtins)).union(["choice", "choices", "sample"]) - {"setattr"}
 
 
 class Access(NamedTuple):
     """A use of an attribute, such as `Store.data`.
 
     Attributes:
-        subject: The name of the global or the closure's variable that has it, `SELF` or
-            `SOME_CLASS`.
+        subject: The name of the global or the closure's variable that has it, `SELF`,
+            `SOME_CLASS` or `SOMETHING`.
         name: The attribute's name.
         assigns: Whether the attribute is assigned or deleted.
     """
@@ -37,7 +47,7 @@ class Usage(NamedTuple):
         read_globals: The globals that it reads.
         assigned_globals: The globals that it assigns or deletes.
         assigned_nonlocals: The variables of closures that it assigns or deletes.
-        accesses: The uses of attributes, except those of other local variables and expressions.
+        accesses: The uses of attributes.
         names: All globals and attributes.
     """
 
@@ -81,10 +91,12 @@ def usage_of(code: CodeType) -> Usage:
 
 def _accesses(instructions: list[dis.Instruction]) -> set[Access]:
     accesses = set()
-    subject = None
-    augmented_subjects: dict[str, str | None] = {}  # of each `x.name += ...`, by the name
-    for previous, instruction in pairwise(instructions):
-        if previous.opname != "COPY":
+    subject = SOMETHING
+    augmented_subjects: dict[str, str] = {}  # of each `x.name += ...`, by the name
+    for index, (previous, instruction) in enumerate(pairwise(instructions)):
+        if previous.opname == "CALL":  # In `type(self)`, the function is two instructions earlier.
+            subject = SOME_CLASS if instructions[index - 2].argval == "type" else SOMETHING
+        elif previous.opname != "COPY":
             subject = _subject(previous)
         if instruction.opname not in _ATTRIBUTE_OPERATIONS:
             continue
@@ -93,15 +105,14 @@ def _accesses(instructions: list[dis.Instruction]) -> set[Access]:
         if previous.opname == "COPY":
             augmented_subjects[name] = subject
         elif previous.opname == "SWAP":
-            subject = augmented_subjects.get(name)
+            subject = augmented_subjects.get(name, SOMETHING)
         elif instruction.opname == "LOAD_SUPER_ATTR":
             subject = SOME_CLASS
-        if subject is not None:
-            accesses.add(Access(subject, name, assigns=not instruction.opname.startswith("LOAD")))
+        accesses.add(Access(subject, name, assigns=not instruction.opname.startswith("LOAD")))
     return accesses
 
 
-def _subject(instruction: dis.Instruction) -> str | None:
+def _subject(instruction: dis.Instruction) -> str:
     """Return the `Access.subject` for the value that an instruction leaves on the stack."""
     operation = instruction.opname
     name = instruction.argval
@@ -110,6 +121,49 @@ def _subject(instruction: dis.Instruction) -> str | None:
         name = name[-1]
     if name == "self" and (is_local or operation == "LOAD_DEREF"):
         return SELF
-    if operation == "CALL" or name == "__class__" or (is_local and name == "cls"):
+    if name == "__class__" or (is_local and name == "cls"):
         return SOME_CLASS
-    return name if operation in ("LOAD_GLOBAL", "LOAD_DEREF") else None
+    return name if operation in ("LOAD_GLOBAL", "LOAD_DEREF") else SOMETHING
+
+
+def depths_of_changes(code: CodeType, name: str) -> Iterator[int]:
+    """Yield, for each use of an attribute, how many levels of its value that use only reads.
+
+    `self.table[i] = x` and `f(self.table)` may change the table itself, which is at depth 0. After
+    `row = self.table[i]`, or in a loop over the table, only its items can change, at depth 1.
+    """
+    if name not in usage_of(code).names:
+        return
+    bytecode = Bytecode(code)
+    instructions = list(bytecode.instructions.values())
+    for index, instruction in enumerate(instructions):
+        if instruction.opname == "LOAD_ATTR" and instruction.argval == name:
+            yield _depth_read(bytecode, instructions[index + 1 :])
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from depths_of_changes(constant, name)
+
+
+def _depth_read(bytecode: Bytecode, following: list[dis.Instruction]) -> int:
+    """Return how many levels the `following` instructions only read of the value on the stack."""
+    depth = 0
+    height = 0  # of the stack above that value
+    for instruction in following:
+        operation = instruction.opname
+        if height == 0 and operation in ("GET_ITER", "LOAD_ATTR"):
+            is_read = operation == "GET_ITER" or instruction.argval not in MUTATORS
+            return depth + 1 if is_read else depth
+        if instruction.jump_target is not None:
+            break
+        height += dis.stack_effect(instruction.opcode, instruction.arg)
+        if height > 0 or operation in ("EXTENDED_ARG", "NOP"):
+            continue
+        if height == 0 and instruction.argrepr == "[]":
+            depth += 1
+            continue
+        is_read = operation in _READING_OPERATIONS or (
+            operation.startswith("CALL")
+            and bytecode.callee(instruction.offset) in _READING_FUNCTIONS
+        )
+        return depth + 1 if is_read else depth
+    return depth

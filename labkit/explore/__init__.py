@@ -27,7 +27,7 @@ from labkit.explore.runs.experiment import DEFAULT_MODEL, DEFAULT_STEPS, Experim
 from labkit.explore.runs.programs import Program
 from labkit.explore.runs.properties import Property, as_properties, invariant
 from labkit.explore.runs.schedule import Choice, Schedule
-from labkit.explore.runs.sharing import SharingCheck, copies_note
+from labkit.explore.runs.sharing import SharingCheck
 from labkit.explore.runs.workloads import Workload
 from labkit.explore.scenarios.draws import Range
 from labkit.explore.scenarios.nemeses import (
@@ -220,10 +220,7 @@ def explore(
                 workers=workers,
             )
     last_failure.remember(report.counterexample)
-    notes = list(limitations())
-    if report.counterexample is not None and (copies := copies_note(sharing.watch)):
-        notes.append(copies)
-    report = replace(report, remarks=(*notes, *report.remarks))
+    report = replace(report, remarks=(*limitations(), *report.remarks))
 
     is_recorded = report.counterexample is not None and report.counterexample.recording is not None
     if runs == 1 and not is_exhaustive and not is_recorded:

@@ -13,25 +13,31 @@ from hypothesis import strategies as st
 
 from labkit import Cluster, Error
 from labkit.engine.data.tracebacks import compile_cell
-from labkit.explore import Script, SystemModel, explore, invariant
+from labkit.explore import Experiment, Script, SystemModel, explore, invariant
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from tests.generated.outside_state import CONSTANTS, IMPORTS, STATE, UNCOPYABLE
 from tests.harness.audit import in_audit
 
 PRELUDE = f"""{IMPORTS}
+import types
 from labkit import Error, Message, Node, on
 class Item(Message):
     n: int
 """
 # What the class body defines, and statements as in `STATE`.
-CLASS_BODIES = [
+COPIED_BY_A_CLUSTER = [
     ("xs = []", "self.xs.append(1); return len(self.xs) > 1"),
     ("XS = {1: []}", "self.XS[1].append(1); return len(self.XS[1]) > 1"),
     ("_xs = set()", "had = bool(self._xs); self._xs.add(1); return had"),
     ("xs = []", "self.xs += [1]; return len(self.xs) > 1"),
     ("xs = []", "self.xs.append(1); return len(Echo.xs) > 1"),
     ("xs = []", "type(self).xs.append(1); return len(self.xs) > 1"),
+]
+CLASS_BODIES = [
+    *COPIED_BY_A_CLUSTER,
+    ("n = 0", "kind = type(self); kind.n += 1; return self.n > 1"),
+    ("xs = {1: itertools.count()}", "return next(self.xs[1])"),
     ("xs = {}", "had = bool(Echo.xs); Echo.xs[1] = 1; return had"),
     ("n = 0", "self.__class__.n += 1; return self.n > 1"),
     ("n = 0", "had = self.n; setattr(type(self), 'n', 1); return had"),
@@ -42,6 +48,8 @@ MORE_GLOBALS = [
     ("X = None", "global X; had = X; X = True; return had"),
     ("X = set()", "had = bool(X); X.add(1); self.after(0.2, X.clear); return had"),
     ("X = 0", "had = X; globals()['X'] = 1; return had"),
+    ("class C: n = 0\nX = types.SimpleNamespace(c=C())", "X.c.n += 1; return X.c.n > 1"),
+    ("class C(dict): n = 0\nX = frozendict(c=C())", "X['c'].n += 1; return X['c'].n > 1"),
     ("def f(): pass", "had = hasattr(f, 'x'); f.x = 1; return had"),
     ("", "had = hasattr(Item, 'x'); Item.x = 1; return had"),
 ]
@@ -49,6 +57,7 @@ KINDS = [
     *((definitions, "", statements) for definitions, statements, *_ in STATE + MORE_GLOBALS),
     *(("", body, statements) for body, statements in CLASS_BODIES),
 ]
+PAIR = SystemModel(clusters=2)
 USES = {
     "replies": "answer = bool(self.has_run())",
     "remembers": "self.knows = bool(self.has_run())",
@@ -101,7 +110,7 @@ def search(program, visits, **options):
     return explore(
         program,
         lambda s: drive(s.cluster, visits),
-        model=SystemModel(clusters=2),
+        model=PAIR,
         runs=4,
         workers=1,
         progress=False,
@@ -130,7 +139,10 @@ def test_a_pass_means_that_the_nodes_behave_as_under_the_referee(count, sandbox)
         with Child([("cell", source)], ["Echo"], sandbox) as child:
             refereed = drive(builder(child)(size=2), visits)
         with in_notebook(source) as program:
-            in_one_process = drive(Cluster(program, size=2), visits)
+            in_one_process = drive(Experiment(program, model=PAIR).make(seed=0), visits)
+        if kind[1:] in COPIED_BY_A_CLUSTER:
+            with in_notebook(source) as program:
+                assert drive(Cluster(program, size=2), visits) == refereed
         with in_notebook(source) as program:
             for cell in earlier_cells:
                 if cell == "cluster":
@@ -140,7 +152,6 @@ def test_a_pass_means_that_the_nodes_behave_as_under_the_referee(count, sandbox)
             report = search(program, visits)
 
         if in_one_process != refereed:
-            assert not report
             assert "share memory" in report.headline()
         if use == "only writes":
             assert report, report

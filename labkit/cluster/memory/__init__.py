@@ -4,13 +4,15 @@ They are its globals, the attributes of its classes, and the defaults, closures,
 caches of its functions. All nodes of a `Cluster` run in one process, so labkit must do something
 about them:
 
-- Each boot gets its own copy of a class body's lists, dicts and sets (`class_bodies`).
-- The others stay shared, so that a script can read what the nodes have logged. A search or a task
-  notices when they change (`watch`). It then makes the run again with a copy of their
-  `first_values` for each boot (`separation`), and passes it only if the nodes behave the same.
+- In a plain cluster, each boot gets its own copy of a class body's collections (`class_bodies`).
+- A search or a task leaves all variables shared, so that a rule can read what the nodes log. It
+  notices when one changes (`watch`). It then makes the run again with a copy for each boot
+  (`separation`), and passes it only if the nodes behave the same.
 - A lab can run its cells again for the first values, and always uses the copies
   (`labkit.authoring.shared_state`).
 
 `variables` reads, assigns and hashes variables, `program` finds those that some node classes can
-reach, `copies` copies their values, and `swapping` puts the copies in place during a boot's steps.
+reach, and `shared_variables` remembers their earliest values. `copies` copies a value, and
+`swapping` puts the copies in place during a boot's steps. `cluster_memory` connects all this to a
+cluster.
 """

@@ -1,22 +1,23 @@
-"""Gives each boot its own copy of the lists, dicts and sets in the bodies of its node classes.
+"""Gives each boot its own copy of the lists, dicts and sets that it may change in its class's body.
 
 On a machine of its own, `data = {}` in a class body is a new dict at each boot. Here, a copy goes
-into the node's attributes, where `self.data` finds it first. Two kinds of value stay shared, like
-globals: one that a global refers to as well, and one that the code uses only as `Store.data`.
+into the node's attributes, where `self.data` finds it first. A collection stays shared if the code
+only reads it, or uses it only as `Store.data`, or if a global refers to it too.
 """
 
 from __future__ import annotations
 
 import copy
+import dataclasses
 import sys
-from collections import deque
-from contextlib import suppress
+from collections import defaultdict, deque
+from collections.abc import Iterable
 from functools import lru_cache
 from typing import Any
 
 from labkit.cluster.memory.program import Place, Program, is_variable
-from labkit.cluster.memory.swapping import Swap
-from labkit.cluster.memory.variables import ClassScope
+from labkit.cluster.memory.swapping import LendingSwap, inherits
+from labkit.cluster.memory.variables import MAX_DEPTH, ClassScope
 from labkit.engine.data.changes import Inherited
 from labkit.engine.data.values import SCALARS
 from labkit.node import Node
@@ -31,9 +32,9 @@ def inherited_places(program: Program) -> list[Place]:
         (cls, name, id(value))
         for cls in _node_classes(program)
         for name, value in vars(cls).items()
-        if isinstance(value, _COLLECTIONS)
+        if isinstance(value, _COLLECTIONS) and is_variable(name, program)
     )
-    return _inherited_among(program, collections)
+    return _inherited_among(program, collections) if collections else []
 
 
 @lru_cache(maxsize=64)
@@ -46,114 +47,95 @@ def _node_classes(program: Program) -> list[type]:
 def _inherited_among(
     program: Program, collections: tuple[tuple[type, str, int], ...]
 ) -> list[Place]:
-    only_through_class = program.names_through_class - program.names_through_self
-    global_values = _global_values(program)
     return [
         Place(ClassScope(cls), name)
         for cls, name, value_id in collections
-        if is_variable(name) and name not in only_through_class and value_id not in global_values
+        if value_id not in _ids_of_globals(program)
+        if name not in program.names_through_class or name in _names_through_self(cls, program)
+        if _can_change_at(vars(cls)[name], program.depth_of_changes(name))
     ]
 
 
-def _global_values(program: Program) -> dict[int, Any]:
-    """Return the values of all globals in a program's modules, by their ids."""
+def _names_through_self(owner: type, program: Program) -> set[str]:
+    """Return the attributes of `self` in the methods of the nodes that inherit from a class."""
+    heirs = [cls for cls in _node_classes(program) if issubclass(cls, owner)]
+    return program.names_through_self_in({base for cls in heirs for base in cls.__mro__})
+
+
+@lru_cache(maxsize=64)
+def _ids_of_globals(program: Program) -> set[int]:
     modules = {sys.modules.get(cls.__module__) for cls in program.classes}
     namespaces = [*program.namespaces, *(getattr(each, "__dict__", {}) for each in modules)]
     # IPython keeps the results of cells under names such as `_` and `_7`.
     return {
-        id(value): value
+        id(value)
         for namespace in namespaces
         for name, value in namespace.items()
-        if name.strip("_0123456789")
+        if name.strip("_0123456789") and _is_copied(value)
     }
+
+
+def _can_change_at(value: Any, depth: int) -> bool:
+    """Return whether a value has something that is copied, at a depth or below. It is at 0."""
+    if isinstance(value, defaultdict) or (depth <= 0 and _is_copied(value)):
+        return True  # Even reading a `defaultdict` adds a key.
+    return depth < MAX_DEPTH and any(_can_change_at(item, depth - 1) for item in _items(value))
+
+
+def _is_copied(value: Any) -> bool:
+    """Return whether a value is a collection or a mutable dataclass. Others may need identity."""
+    parameters = getattr(type(value), "__dataclass_params__", None)
+    is_mutable_record = parameters is not None and parameters.eq and not parameters.frozen
+    return is_mutable_record or isinstance(value, _COLLECTIONS)
+
+
+def _items(value: Any) -> Iterable[Any]:
+    if isinstance(value, dict):
+        return value.values()
+    return value if type(value) is tuple or isinstance(value, list | deque) else ()
 
 
 class ClassBodies:
     """One boot's copies of the values at some `places`.
 
-    If the code uses an attribute both as `self.data` and as `Store.data`, the class must have the
-    copy during the boot's steps. That is slow, so this is a context only if it `needs_context`.
+    Attributes:
+        context: The context for the boot's steps, or None if they need none. If the code uses an
+            attribute both as `self.data` and as `Store.data`, the class must have the copy too.
     """
 
     def __init__(self, program: Program, places: list[Place]):
         self._program = program
-        self._copies = _copies_of(program, places)
-        swapped = [place for place in self._copies if place.name in program.names_through_class]
-        self._swapped = swapped
-        self._swap = Swap(swapped, [self._copies[place] for place in swapped])
-        self._nodes: list[Any] = []
-        # Between steps, the nodes hold the swapped copies too, so that a script sees them there.
-        self._lent: list[tuple[dict[str, Any], str, Any]] = []
-
-    @property
-    def needs_context(self) -> bool:
-        """Whether each step of the boot must be taken inside this context."""
-        return bool(self._swapped)
+        self._copies_by_id: dict[int, Any] = {}
+        self._copies = {place: self._copy(place.value) for place in places}
+        swapped = [place for place in places if place.name in program.names_through_class]
+        values = [self._copies.pop(place) for place in swapped]
+        self.context = LendingSwap(swapped, values) if swapped else None
 
     def inherit(self, node: Any) -> dict[str, Inherited]:
         """Implement `Inherit`."""
-        self._nodes.append(node)
+        if self.context is not None:
+            self.context.nodes.append(node)
         inherited = {}
-        for place, value in self._copies.items():
-            if _inherits(node, place) and place not in self._swapped:
-                vars(node)[place.name] = value
-                is_assigned = place.name in self._program.names_assigned_through_self
-                inherited[place.name] = Inherited(value, may_be_assigned=is_assigned)
+        for (scope, name), value in self._copies.items():
+            if inherits(node, scope, name):
+                vars(node)[name] = value
+                is_assigned = name in self._program.names_assigned_through_self
+                inherited[name] = Inherited(value, may_be_assigned=is_assigned)
         return inherited
 
-    def changed(self) -> list[Place]:
-        """Return the places whose copies no longer equal the class's value."""
-        hasher = self._program.hasher()
-        return [
-            place
-            for place, value in self._copies.items()
-            if hasher.hash(value) != hasher.hash(place.value)
-        ]
+    def _copy(self, value: Any) -> Any:
+        if type(value) is tuple:
+            return tuple(map(self._copy, value))
+        if not _is_copied(value) or id(value) in _ids_of_globals(self._program):
+            return value
+        if id(value) in self._copies_by_id:
+            return self._copies_by_id[id(value)]
 
-    def __enter__(self) -> None:
-        for attributes, name, value in self._lent:
-            if attributes.get(name) is value:
-                del attributes[name]
-        self._swap.__enter__()
-
-    def __exit__(self, *error: object) -> None:
-        self._swap.__exit__(*error)
-        self._lent = [
-            (vars(node), place.name, value)
-            for place, value in zip(self._swapped, self._swap.values, strict=True)
-            for node in self._nodes
-            if _inherits(node, place) and place.name not in vars(node)
-        ]
-        for attributes, name, value in self._lent:
-            attributes[name] = value
-
-
-def _inherits(node: Any, place: Place) -> bool:
-    """Return whether a class attribute is the one that a node finds under its name."""
-    owners = (cls for cls in type(node).__mro__ if place.name in vars(cls))
-    return next(owners, None) is place.scope.holder
-
-
-def _copies_of(program: Program, places: list[Place]) -> dict[Place, Any]:
-    """Copy the values at some places. One that cannot be copied is left out, and stays shared."""
-    copies = {}
-    memo: dict[int, Any] = {}
-    for place in places:
-        value = place.value
-        if _is_flat(value):  # Most are, and this is much faster.
-            copies[place] = memo.setdefault(id(value), value.copy())
-            continue
-        if id(value) not in memo:
-            # Sentinels and other globals keep their identity.
-            cls = place.scope.holder
-            members = [each for each in vars(cls).values() if not isinstance(each, _COLLECTIONS)]
-            memo = _global_values(program) | {id(each): each for each in members} | memo
-        with suppress(Exception):  # This may call the user's methods.
-            copies[place] = copy.deepcopy(value, memo)
-    return copies
-
-
-def _is_flat(value: Any) -> bool:
-    if type(value) is dict:
-        return SCALARS.issuperset(map(type, [*value, *value.values()]))
-    return type(value) in (list, set) and SCALARS.issuperset(map(type, value))
+        result = self._copies_by_id[id(value)] = copy.copy(value)
+        if dataclasses.is_dataclass(value):
+            for field in dataclasses.fields(value):
+                setattr(result, field.name, self._copy(getattr(value, field.name, None)))
+        elif not SCALARS.issuperset(map(type, _items(value))):
+            for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+                result[key] = self._copy(item)
+        return result

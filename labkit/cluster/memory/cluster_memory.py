@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cached_property, partial
 from typing import Any
 
 from labkit.cluster.memory.class_bodies import ClassBodies, inherited_places
-from labkit.cluster.memory.first_values import FirstValue, first_value_of
 from labkit.cluster.memory.program import Place, Program, program_of
-from labkit.cluster.memory.separation import Separation
-from labkit.engine.runtime.observation import BootContext, StepObserver, process_factory
+from labkit.cluster.memory.separation import SeparateBoots
+from labkit.cluster.memory.shared_variables import shared_variables
+from labkit.engine.runtime.observation import StepObserver, process_factory
 from labkit.engine.runtime.process import Process
 
 _on_new_cluster: ContextVar[Callable[[Any], None] | None] = ContextVar("cluster", default=None)
@@ -37,28 +37,28 @@ def announce(cluster: Any) -> None:
         callback(cluster)
 
 
+def _share_everything(seed: str) -> None:
+    """Implement `BootContext`, for boots that get no copies."""
+
+
 class ClusterMemory:
     """Creates the processes of one cluster, with their copies of variables.
 
     Args:
         classes: The classes of the nodes.
-        boot_context: As for `Cluster`. With one, this makes no copies.
+        arguments: The cluster's arguments. A `boot_context` among them decides what is copied.
 
     Attributes:
-        classes: The classes of the nodes whose variables this looks after.
-        shared_names: Returns the attributes of class bodies that stay shared, for a rule to read.
-        separation: Further variables of which each boot gets a copy.
-        before_first_boot: Is called then, in place of remembering the variables' first values.
-        on_copies: Gets each boot's copies of the class bodies.
+        classes: The classes of the nodes, or none if a `boot_context` looks after their variables.
+        separate_boots: Gives each boot a copy of some variables, in place of the class bodies.
+        before_first_boot: Is called then. By default it remembers the variables' values.
     """
 
-    def __init__(self, classes: tuple[type, ...], boot_context: BootContext | None = None):
-        self.classes = () if boot_context else classes
-        self.shared_names: Callable[[], Collection[str]] = set
-        self.separation: Separation | None = None
+    def __init__(self, classes: tuple[type, ...], arguments: dict[str, Any]):
+        self.classes = classes if arguments["boot_context"] in (None, _share_everything) else ()
+        self.separate_boots: SeparateBoots | None = None
         self.before_first_boot: Callable[[], object] | None = None
-        self.on_copies: Callable[[ClassBodies], object] | None = None
-        self._boot_context = boot_context
+        self._arguments = arguments
         self._has_booted = False
 
     @cached_property
@@ -66,53 +66,29 @@ class ClusterMemory:
         """The code of the nodes."""
         return program_of(self.classes)
 
-    @cached_property
-    def inherited(self) -> list[Place]:
-        """The attributes of class bodies of which each boot gets a copy."""
-        places = inherited_places(self.program)
-        return [place for place in places if place.name not in self.shared_names()]
+    def share_class_bodies(self) -> None:
+        """Make no copies of the class bodies, here or in a fork.
 
-    def first_values(self) -> list[FirstValue]:
-        """Return the first values of the variables that the nodes share, and can change."""
-        copied = {(id(scope.holder), name) for scope, name in self.inherited}
-        return [
-            first_value_of(self.program, place)
-            for place in self.program.changeable
-            if (id(place.scope.holder), place.name) not in copied
-        ]
+        A judge does this. Its rules may read a log in a class body, and would pass on an empty one.
+        """
+        self._arguments["boot_context"] = self._arguments["boot_context"] or _share_everything
 
     def process_factory(self, seed: str, observer: StepObserver | None) -> Callable[..., Process]:
         """Return what creates the process of a boot, given the arguments of `Process`."""
-        if self._boot_context is not None:
-            return process_factory(observer, self._boot_context(seed))
-        if not self._has_booted:
+        if self.classes and not self._has_booted:
             self._has_booted = True
-            (self.before_first_boot or self.first_values)()
+            (self.before_first_boot or partial(shared_variables, self.program))()
 
-        context: AbstractContextManager[None] | None = None
-        if self.separation is not None:
-            context = self.separation.boot()
-        if not self.inherited:
-            return process_factory(observer, context)
+        if self.separate_boots is not None:
+            swap = self.separate_boots.boot()
+            return partial(process_factory(observer, swap), inherit=swap.nodes.append)
+        if boot_context := self._arguments["boot_context"]:
+            return process_factory(observer, boot_context(seed))
+        if not self._inherited:
+            return process_factory(observer)
+        copies = ClassBodies(self.program, self._inherited)
+        return partial(process_factory(observer, copies.context), inherit=copies.inherit)
 
-        copies = ClassBodies(self.program, self.inherited)
-        if self.on_copies is not None:
-            self.on_copies(copies)
-        if copies.needs_context:
-            context = copies if context is None else _Both(context, copies)
-        return partial(process_factory(observer, context), inherit=copies.inherit)
-
-
-class _Both:
-    """Enters two contexts, any number of times."""
-
-    def __init__(self, *contexts: AbstractContextManager[None]):
-        self._contexts = contexts
-        self._stack = ExitStack()
-
-    def __enter__(self) -> None:
-        for context in self._contexts:
-            self._stack.enter_context(context)
-
-    def __exit__(self, *error: Any) -> None:
-        self._stack.__exit__(*error)
+    @cached_property
+    def _inherited(self) -> list[Place]:
+        return inherited_places(self.program)

@@ -5,10 +5,9 @@ A notebook has many other globals, such as earlier results, which say nothing ab
 
 from __future__ import annotations
 
-import gc
 import random
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from functools import lru_cache
 from types import FunctionType, ModuleType
@@ -24,6 +23,7 @@ from labkit.cluster.definitions import (
     references_of,
 )
 from labkit.cluster.memory.variables import (
+    ABSENT,
     LAZY_IMPORT,
     RESERVED_NAME,
     ClassScope,
@@ -32,17 +32,16 @@ from labkit.cluster.memory.variables import (
     Scope,
     Variable,
     is_cache,
+    is_data,
+    is_stream,
 )
-from labkit.cluster.usage import SELF, SOME_CLASS, usage_of
+from labkit.cluster.usage import SELF, SOME_CLASS, depths_of_changes, usage_of
 from labkit.engine.data.course_modules import is_provided_module
 from labkit.engine.data.snapshots import is_constant
 from labkit.message import Message
-from labkit.node import Node
 
-# Says what pictures show. It is a dict, but no node uses it.
+# Says what pictures show. It is a dict, but as a rule no node uses it.
 _DRAWN = "drawn"
-# Their objects, such as an invariant, hold the user's functions.
-_RULE_PACKAGES = ("labkit.checkers.", "labkit.explore.")
 
 
 class Place(NamedTuple):
@@ -64,30 +63,25 @@ class Place(NamedTuple):
 
 
 class Program:
-    """The user's code that some objects lead to, and its variables.
-
-    Args:
-        roots: The objects.
-        references: Returns the objects that one leads to.
+    """The user's code that some node classes lead to, and its variables.
 
     Attributes:
         classes: The user's classes.
         namespaces: The globals of its functions.
-        names_through_self: The attributes that the code uses as in `self.log`.
-        names_assigned_through_self: The attributes that it assigns, as in `self.log = []`.
+        names: All globals and attributes that the code names.
+        names_assigned_through_self: The attributes that the code assigns, as in `self.log = []`.
         names_through_class: The attributes that it uses as in `Server.log` or `type(self).log`.
         assigned: The variables that it assigns. Some may not exist yet.
         changeable: The `assigned` variables, and those whose values can change in place.
     """
 
-    def __init__(self, roots: Iterable[Any], references: Callable[[Any], Iterable[Any]]):
-        values = reachable_from(roots, references)
-        functions = list(filter(is_own_function, values))
+    def __init__(self, node_classes: Iterable[type]):
+        values = reachable_from(node_classes, _references)
+        self._functions = functions = list(filter(is_own_function, values))
         self.namespaces = list(
             {id(each.__globals__): each.__globals__ for each in functions}.values()
         )
         self.classes = [each for each in values if isinstance(each, type) and is_own_class(each)]
-        self.names_through_self: set[str] = set()
         self.names_assigned_through_self: set[str] = set()
         self.names_through_class: set[str] = set()
         self.assigned: dict[Place, None] = {}
@@ -98,12 +92,16 @@ class Program:
         self._definitions = list(self._scopes.values())
         self._owners = {holder_id: (str(holder_id),) for holder_id in self._scopes}
         self._globals: dict[Place, None] = {}
+        self.names = {name for each in functions for name in usage_of(each.__code__).names}
+        self._module_scopes = [
+            self._scope_of_globals(vars(module)) for module in filter(_is_own_module, values)
+        ]
+        for scope in self._module_scopes:
+            self._globals |= {
+                Place(scope, name): None for name in scope.holder if name in self.names
+            }
         for function in functions:
             self._add_names_in(function)
-        names = {name for function in functions for name in usage_of(function.__code__).names}
-        for module in filter(_is_own_module, values):
-            scope = self._scope_of_globals(vars(module))
-            self._globals |= {Place(scope, name): None for name in vars(module) if name in names}
 
         self.changeable = [
             place
@@ -122,13 +120,40 @@ class Program:
         """Return the present value of each variable."""
         places = [*self._globals, *self.assigned]
         for scope in self._definitions:
-            places += [Place(scope, name) for name in scope.items() if is_variable(name)]
+            places += [Place(scope, name) for name in scope.items() if is_variable(name, self)]
         return {place: place.value for place in places}
 
     def live_bindings(self) -> list[Iterable[Any]]:
         """Return views that show each assignment to a class, a function or a global, at no cost."""
         views: list[Iterable[Any]] = [vars(scope.holder).values() for scope in self._definitions]
         return [*views, _Values(self._fixed_globals)]
+
+    def add_assigned(self, place: Place) -> None:
+        """Note that a variable is assigned, although no code names it."""
+        self.assigned[place] = None
+        self.changeable.append(place)
+
+    def place_like(self, place: Place) -> Place | None:
+        """Return this program's place for another program's, if it has that class or module."""
+        scope = self._scopes.get(id(place.scope.holder))
+        is_unused_global = scope and isinstance(scope.holder, dict) and place.name not in self.names
+        return None if scope is None or is_unused_global else Place(scope, place.name)
+
+    def names_through_self_in(self, classes: Iterable[type]) -> set[str]:
+        """Return the attributes that the methods of some classes use as in `self.log`."""
+        prefixes = tuple(f"{cls.__qualname__}." for cls in classes)
+        return {
+            access.name
+            for function in self._functions
+            if function.__qualname__.startswith(prefixes)
+            for access in usage_of(function.__code__).accesses
+            if access.subject == SELF
+        }
+
+    def depth_of_changes(self, name: str) -> int:
+        """Return the least of an attribute's `depths_of_changes`, or 0 if no code names it."""
+        codes = [function.__code__ for function in self._functions]
+        return min((depth for code in codes for depth in depths_of_changes(code, name)), default=0)
 
     def hasher(self) -> Hasher:
         """Return a new hasher for the variables' values."""
@@ -151,7 +176,6 @@ class Program:
 
         for subject, name, assigns in sorted(usage.accesses):
             if subject == SELF:
-                self.names_through_self.add(name)
                 if assigns:
                     self.names_assigned_through_self.add(name)
                 continue
@@ -160,21 +184,25 @@ class Program:
             if subject == SOME_CLASS or isinstance(holder, type):
                 self.names_through_class.add(name)
             if assigns:
-                holders = self.classes if subject == SOME_CLASS else [holder]
-                places += [Place(scope, name) for scope in self._scopes_of(holders)]
+                places += [
+                    Place(scope, name) for scope in self._assigned_scopes(holder, name, subject)
+                ]
         self.assigned |= dict.fromkeys(places)
 
-    def _scopes_of(self, holders: Iterable[Any]) -> list[Scope]:
-        """Return the scopes of those objects that are classes, functions or modules."""
-        scopes = []
-        for holder in holders:
-            if isinstance(holder, ModuleType):
-                scopes.append(self._scope_of_globals(vars(holder)))
-            elif isinstance(holder, type):  # It may be a library's, as in `Node.leader = ...`.
-                scopes.append(self._scopes.setdefault(id(holder), ClassScope(holder)))
-            elif isinstance(holder, FunctionType):
-                scopes.append(self._scopes.setdefault(id(holder), FunctionScope(holder)))
-        return scopes
+    def _assigned_scopes(self, holder: Any, name: str, subject: str) -> list[Scope]:
+        """Return the scopes in which the assignment of an attribute may set a variable."""
+        if isinstance(holder, ModuleType):
+            return [self._scope_of_globals(vars(holder))]
+        if isinstance(holder, type):  # It may be a library's, as in `Node.leader = ...`.
+            return [self._scopes.setdefault(id(holder), ClassScope(holder))]
+        if isinstance(holder, FunctionType):
+            return [self._scopes.setdefault(id(holder), FunctionScope(holder))]
+        classes = [self._scopes[id(cls)] for cls in self.classes]
+        if subject == SOME_CLASS:
+            return classes
+        # The subject may be anything, so take those that have such a variable, and their heirs.
+        classes = [scope for scope in classes if is_data(getattr(scope.holder, name, ABSENT))]
+        return classes + [scope for scope in self._module_scopes if name in scope.holder]
 
 
 class _Values:
@@ -192,31 +220,18 @@ def _latest(classes: tuple[type, ...]) -> list[Program]:
     return []
 
 
-def program_of(classes: tuple[type, ...], *, is_fresh: bool = False) -> Program:
-    """Return the program of some node classes. Unless it `is_fresh`, it may miss a new method."""
+def program_of(classes: tuple[type, ...], *, reads_anew: bool = False) -> Program:
+    """Return the program of some node classes. Only `reads_anew` finds a replaced method."""
     latest = _latest(classes)
-    if is_fresh or not latest or latest[0].is_outdated:
-        latest[:] = [Program(classes, _references)]
+    if reads_anew or not latest or latest[0].is_outdated:
+        latest[:] = [Program(classes)]
     return latest[0]
-
-
-def names_read_through_class(readers: Iterable[Any]) -> set[str]:
-    """Return the attributes that some rules or workloads use as in `Server.log`."""
-
-    def references(value: Any) -> Iterable[Any]:
-        if isinstance(value, type):
-            return () if issubclass(value, Node | Message) else references_of(value)
-        if str(type(value).__module__).startswith(_RULE_PACKAGES):
-            return gc.get_referents(value)
-        return _references(value)
-
-    return Program(readers, references).names_through_class
 
 
 def can_change(value: Any) -> bool:
     """Return whether a value may hold state. Classes and functions have their own variables."""
     kind = type(value)
-    if is_constant(kind) or isinstance(value, (ModuleType, LAZY_IMPORT)):
+    if is_constant(kind) or isinstance(value, (ModuleType, LAZY_IMPORT)) or is_stream(value):
         return False
     if isinstance(value, tuple | frozenset):
         return any(map(can_change, value))
@@ -233,9 +248,9 @@ def can_change(value: Any) -> bool:
     return not hasattr(kind, "__get__")
 
 
-def is_variable(name: str) -> bool:
-    """Return whether a class's attribute with this name is the program's own business."""
-    return name != _DRAWN and not RESERVED_NAME.fullmatch(name)
+def is_variable(name: str, program: Program) -> bool:
+    """Return whether a class's attribute with this name is a program's own business."""
+    return not RESERVED_NAME.fullmatch(name) and (name != _DRAWN or name in program.names)
 
 
 def _is_own_module(value: Any) -> bool:

@@ -11,20 +11,27 @@ import inspect
 import marshal
 import random
 import re
+import threading
 import types
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
 from functools import cached_property, partial
-from io import StringIO
+from io import BytesIO, IOBase, StringIO
 from itertools import islice
 from operator import length_hint
-from queue import Queue
-from types import BuiltinMethodType, CellType, FunctionType, MethodType, MethodWrapperType
+from queue import Queue, SimpleQueue
+from types import (
+    BuiltinMethodType,
+    CellType,
+    FunctionType,
+    MethodType,
+    MethodWrapperType,
+    SimpleNamespace,
+)
 from typing import Any
 
-from labkit.engine.data.values import SCALARS
 from labkit.engine.trace.descriptions import join_names
 from labkit.message import Message
 
@@ -43,9 +50,10 @@ LAZY_IMPORT = getattr(types, "LazyImportType", ())
 _ADDRESS = re.compile(r"0x[0-9a-fA-F]+")
 # Python keeps caches of its own under names such as `__slotnames__` and `_value2member_map_`.
 RESERVED_NAME = re.compile(r"_.*_")
-_FLAT_TYPES = SCALARS | {tuple}
 # Later versions also record which values are shared or interned, which is no part of their state.
 _MARSHAL_VERSION = 2
+# Marshalling this many bytes takes about as long as hashing one object in Python.
+_BYTES_PER_WORK = 50
 
 
 def name_variables(variables: Iterable[Variable], texts: Sequence[str] | None = None) -> str:
@@ -255,15 +263,20 @@ class Hasher:
     Args:
         is_own: Returns whether the module with this name belongs to the program.
         owners: The classes and functions whose variables are hashed separately, by their ids.
+
+    Attributes:
+        work: How much it has done so far. A unit takes a microsecond or two.
     """
 
     def __init__(self, is_own: Callable[[str], bool], owners: Mapping[int, Variable]):
+        self.work = 0
         self._is_own = is_own
         self._owners = owners
         # By id. An entry also holds its object, so that Python does not reuse the id.
         self._known_hashes: dict[int, tuple[int, object]] = {}
 
     def hash(self, value: Any, depth: int = 0) -> int:
+        self.work += 1
         if type(value) in (bool, int):
             return hash((value < 0, abs(value)))  # Python gives -1 and -2 the same hash.
         if value is None or type(value) in (str, bytes):
@@ -283,12 +296,15 @@ class Hasher:
 
     def _contents(self, value: Any) -> Iterable[Any]:
         """Return the values that make up an object's state."""
-        if isinstance(value, dict):
-            return [len(value), *_first_items(value), *_first_items(value.values())]
+        if isinstance(value, Mapping):
+            items = [*self._first_items(value), *self._first_items(value.values())]
+            return [len(value), *items, *self._own_attributes(value)]
         if isinstance(value, list | tuple | deque):
-            return [len(value), *_first_items(value)]
+            return [len(value), *self._first_items(value), *self._own_attributes(value)]
         if isinstance(value, set | frozenset):
-            return [len(value), *islice(value, MAX_ITEMS)]
+            return [len(value), *islice(value, MAX_ITEMS), *self._own_attributes(value)]
+        if is_stream(value):
+            return []
         if isinstance(value, FunctionType):
             is_own = self._is_own(value.__module__)
             return [value.__qualname__, FunctionScope(value).items() if is_own else None]
@@ -301,19 +317,37 @@ class Hasher:
         if is_cache(value):  # The cache of an imported function is not the program's.
             return [value.cache_info().currsize] if self._is_own(value.__module__) else []
         if self._is_own(type(value).__module__) and not isinstance(value, Enum):
-            names = [*getattr(value, "__dict__", ()), *getattr(value, "__slots__", ())]
-            attributes = [name for name in names if not RESERVED_NAME.fullmatch(name)]
-            return [_hidden_state(value), *(getattr(value, name, None) for name in attributes)]
+            return [_hidden_state(value), *self._own_attributes(value)]
         return [_ADDRESS.sub("", repr(value)), _hidden_state(value)]
 
+    def _own_attributes(self, value: Any) -> list[Any]:
+        """Return the attributes of an instance of one of the program's classes."""
+        kind = type(value)
+        if not self._is_own(kind.__module__):
+            return []
+        slots = [name for cls in kind.__mro__ for name in vars(cls).get("__slots__", ())]
+        names = [*getattr(value, "__dict__", ()), *slots]
+        return [getattr(value, name, None) for name in names if not RESERVED_NAME.fullmatch(name)]
 
-def _first_items(values: Iterable[Any]) -> list[Any]:
-    """Return the first items of a collection. Simple ones become one value, which is faster."""
-    items = list(islice(values, MAX_ITEMS))
-    if _FLAT_TYPES.issuperset(map(type, items)):
-        with suppress(ValueError):  # A tuple may hold other objects.
-            return [marshal.dumps(items, _MARSHAL_VERSION)]
-    return items
+    def _first_items(self, values: Iterable[Any]) -> list[Any]:
+        """Return the first items of a collection. Plain data becomes one value, which is faster."""
+        items = list(islice(values, MAX_ITEMS))
+        try:
+            data = marshal.dumps(items, _MARSHAL_VERSION)
+        except ValueError:
+            return items
+        self.work += len(data) // _BYTES_PER_WORK
+        return [data]
+
+
+def is_data(value: object) -> bool:
+    """Return whether a class attribute exists, and is no method, property or slot."""
+    return value is not ABSENT and not hasattr(type(value), "__get__")
+
+
+def is_stream(value: object) -> bool:
+    """Return whether a value is an open file. What is written there leaves the program."""
+    return isinstance(value, IOBase) and not isinstance(value, StringIO | BytesIO)
 
 
 def _hidden_state(value: Any) -> object:
@@ -324,7 +358,11 @@ def _hidden_state(value: Any) -> object:
         return [value.func, value.args, value.keywords]
     if isinstance(value, Queue):
         return value.queue
-    if isinstance(value, StringIO):
+    if isinstance(value, SimpleQueue):
+        return value.qsize()
+    if isinstance(value, SimpleNamespace | threading.local):
+        return vars(value)
+    if isinstance(value, StringIO | BytesIO):
         return value.tell()
     if inspect.isgenerator(value):
         return dict(inspect.getgeneratorlocals(value))

@@ -366,7 +366,9 @@ def _verdict(
     own_code = [source for _, source in answer.sources]
     if mistake := find_mistake(own_code, verdict.message):
         return StepVerdict(sentence(mistake), wrong=True, remarks=verdict.remarks)
-    return replace(verdict, remarks=(*map(Remark, watch.notes(own_code)), *verdict.remarks))
+    if note := watch.note(own_code):
+        return replace(verdict, remarks=(Remark(note), *verdict.remarks))
+    return verdict
 
 
 def _definition_error(check: StepCheck, program: UnitProgram) -> str:

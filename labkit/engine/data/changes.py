@@ -231,8 +231,7 @@ class Watcher:
         self._snapshots: dict[str, Snapshot] = {}  # of the mutable values, the newest last
         self._recorded_counts: dict[str, int] = {}  # the values in all of its large snapshots
 
-        self.inherited = inherited or {}
-        for name, copy in self.inherited.items():
+        for name, copy in (inherited or {}).items():
             if name in self._class_attributes or copy.may_be_assigned:
                 self._copies[name] = copy
             else:  # A constant is never recorded, since it seems to have been there all along.

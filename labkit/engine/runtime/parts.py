@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from labkit.engine.runtime.process import Process
 
 # Adds the copies of its class's values to a new node's attributes, and returns them by name.
-Inherit = Callable[[Any], Mapping[str, Inherited]]
+Inherit = Callable[[Any], Mapping[str, Inherited] | None]
 
 
 class Parts(dict[str, "PartProcess"]):

@@ -4,40 +4,45 @@ A run is made with the variables outside the nodes shared, so that a rule can re
 them has changed, the run is made again with a copy for each boot. If the nodes then behave the
 same, they have learnt nothing through it, and the run's verdict stands.
 
-A change that is soon undone does not show after a run. So a few runs are *probes*: they are made
-again with copies of all variables that can change, which are looked at between the steps.
+A change does not show after a run if it was undone, or if an earlier cluster had written the same.
+So a few runs are *probes*: they are made again with copies of all variables that can change, which
+are looked at between the steps.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager, nullcontext, suppress
+from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager, nullcontext, suppress
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
 from labkit.cluster import Cluster
 from labkit.cluster.forking import repeat_input, run_with_inputs
 from labkit.cluster.memory.cluster_memory import on_new_cluster
-from labkit.cluster.memory.first_values import FirstValue
-from labkit.cluster.memory.separation import Separation, behave_alike
+from labkit.cluster.memory.separation import SeparateBoots, Starts, copies_of
+from labkit.cluster.memory.shared_variables import Saved, SharedVariable
+from labkit.cluster.memory.swapping import Swap
 from labkit.cluster.memory.variables import name_variables
-from labkit.cluster.memory.watch import ProgramWatch, Watch
+from labkit.cluster.memory.watch import Watch, Watches
 from labkit.engine.stdlib.quiet import quietly
-from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.explore.runs.experiment import Experiment, Plan, Run
 from labkit.explore.runs.properties import earliest_violation
 from labkit.explore.runs.runaway import ENDLESS, MAX_CPU_SECONDS_PER_STEP, MAX_STEPS_PER_INSTANT
 from labkit.explore.runs.schedule import Schedule
-from labkit.node import Node
 
 # The first runs of a search are probes, and then one in so many. That adds 1 % to a long search.
 FIRST_PROBES = 3
 RUNS_PER_PROBE = 100
+# Small variables are looked at after every run. Beyond this `Hasher.work`, so many events must pass
+# for each further unit, which keeps the looks at a large table below 1 % of the time.
+_FREE_WORK = 30
+_EVENTS_PER_WORK = 10
 
 CURE = (
-    "On separate machines, each node has its own variables, and loses them when it crashes. Keep a "
-    "node's state in attributes that `start` creates, send what another node must know in a "
+    "On separate machines, each node has its own variables, and loses them when it crashes. Create "
+    "a node's state in `start`, as attributes of `self`. Send what another node must know in a "
     "message, and keep on `self.disk` what must survive a crash."
 )
 
@@ -57,42 +62,26 @@ class Sharing(NamedTuple):
         return f"{self.finding[0].upper()}{self.finding[1:]}. {self.advice}"
 
 
-def names_of(first_values: Collection[FirstValue]) -> str:
+def names_of(variables: Iterable[SharedVariable]) -> str:
     """Name the first few of some variables."""
-    return name_variables(first.place.variable for first in first_values) or "a variable"
+    return name_variables(each.place.variable for each in variables) or "a variable"
 
 
-def learning_through(first_values: Collection[FirstValue]) -> Sharing:
-    """Return the finding that the nodes depend on variables which they change."""
-    names = names_of(first_values)
-    return Sharing(f"the nodes share memory: what they do depends on {names}, which they change")
+def sharing_through(variables: Iterable[SharedVariable]) -> Sharing:
+    """Return the finding that a run depends on variables which change."""
+    return Sharing(
+        f"the nodes share memory: a run goes differently if each has its own {names_of(variables)}"
+    )
 
 
-def uncopyable_among(first_values: Collection[FirstValue]) -> Sharing | None:
+def uncopyable_among(starts: Starts) -> Sharing | None:
     """Return a finding if one of some changed variables cannot be copied."""
-    for first in first_values:
-        if first.problem:
-            finding = f"the nodes may share memory: {names_of([first])} changes"
-            advice = f"labkit cannot give each node a copy to find out ({first.problem}). {CURE}"
+    for variable, saved in starts.items():
+        if saved.problem:
+            finding = f"the nodes may share memory: {names_of([variable])} changes"
+            advice = f"labkit cannot give each node a copy to find out ({saved.problem}). {CURE}"
             return Sharing(finding, advice)
     return None
-
-
-def is_seen_as_attribute(first: FirstValue) -> bool:
-    """Return whether rules see a variable among a node's attributes, as one of its class."""
-    holder = first.place.scope.holder
-    if not isinstance(holder, type):
-        return False
-    return issubclass(holder, Node) or any(issubclass(cls, Node) for cls in holder.__subclasses__())
-
-
-def copies_note(watch: Watch) -> str:
-    """Return a sentence on the values of class bodies that the latest boots have changed, or ""."""
-    names = name_variables(watch.changed_copies())
-    return names and (
-        f"As on separate machines, each node has its own copy of {names}, and gets a new one when "
-        "it restarts."
-    )
 
 
 class SharingCheck:
@@ -104,108 +93,114 @@ class SharingCheck:
 
     Attributes:
         experiment: The experiment.
-        found: What has been found in the runs so far, if anything.
-        watch: Watches the variables.
+        found: What has been found so far, if anything. Call `catch_up` before a verdict.
+        watches: The watches of the experiment's programs.
     """
 
     def __init__(self, experiment: Experiment, first_seed: int = 0):
-        self.found: Sharing | None = None
-        self.watch = Watch()
         self.experiment = experiment
+        self.found: Sharing | None = None
+        self.watches = Watches()
         self._first_seed = first_seed
-        self._latest: ProgramWatch | None = None
-        self._is_fresh = False  # whether no node of the latest program has run since the last look
+        self._latest_watch: Watch | None = None
+        self._unchecked: list[tuple[Run, Watch]] = []
+        self._unchecked_events = 0
 
     def __reduce__(self) -> tuple[type[SharingCheck], tuple[Experiment, int]]:
         return SharingCheck, (self.experiment, self._first_seed)  # A worker watches for itself.
 
-    @property
-    def suspects(self) -> list[FirstValue]:
-        """The variables that nodes may have changed."""
-        return [first for watch in self.watch.programs for first in watch.suspects]
-
-    @contextmanager
-    def watching(self) -> Iterator[None]:
-        """Return a context for a whole search, in which all clusters are watched."""
-        try:
-            with on_new_cluster(self._add):
-                yield
-        finally:
-            self.watch.leave()
+    def watching(self) -> AbstractContextManager[None]:
+        """Return a context in which the variables of all new clusters are watched."""
+        return on_new_cluster(self._add)
 
     def run(self, plan: Plan) -> Run:
-        """Make and judge a run, and set `found` if it depends on shared memory."""
-        with on_new_cluster(self._add):
+        """Make and judge a run, and usually check it at once."""
+        with self.watching():
             run = self.experiment.run(plan)
-        watch = self._latest
-        if watch is None:
+        watch = self._latest_watch
+        if watch is None or run.ended == ENDLESS:
             return run
-        self._look(watch)
-        number = plan.seed - self._first_seed
-        is_probe = number < FIRST_PROBES or number % RUNS_PER_PROBE == 0
-        separated = watch.first_values if is_probe else list(watch.suspects)
-        if separated and self.found is None and run.ended != ENDLESS:
-            self.found = self._compare(run, watch, separated)
+        self._unchecked.append((run, watch))
+        self._unchecked_events += len(run.trace)
+        is_due = watch.cost <= _FREE_WORK + self._unchecked_events // _EVENTS_PER_WORK
+        if is_due or watch.suspects or self._is_probe(run):
+            self.catch_up()
         return run
+
+    def catch_up(self) -> None:
+        """Check the runs that have not been checked yet."""
+        for watch in {watch for _, watch in self._unchecked}:
+            watch.look()
+        for run, watch in self._unchecked:
+            if self._is_probe(run) and self.found is None:
+                _probe(watch, partial(self._is_alike, run, watch))
+            if watch.suspects and self.found is None:
+                self.found = self._compare(run, watch)
+        self._unchecked = []
+        self._unchecked_events = 0
 
     def probe(self, short_runs: Experiment) -> None:
         """Make a few runs of another experiment with the same program, to see what nodes change."""
-        for watch in self.watch.programs:
-            for seed in range(FIRST_PROBES if watch.first_values else 0):
+        for watch in self.watches.values():
+            for seed in range(FIRST_PROBES):
                 make_run = partial(short_runs.repeat, Plan(seed), watch=nullcontext)
-                _with_copies(make_run, watch, watch.first_values)
-
-    def changed_variables(self) -> set[FirstValue]:
-        """Return the variables that this search has changed, or that nodes are known to change."""
-        changed = set()
-        for watch in self.watch.programs:
-            watch.look()
-            changed |= watch.changed.union(filter(_is_written, watch.first_values))
-        return changed
+                _probe(watch, partial(_separately, make_run, watch))
 
     def _add(self, cluster: Cluster) -> None:
-        memory = cluster.memory
-        if not memory.classes:  # A lab looks after its variables itself.
-            return
-        memory.shared_names = self.experiment.logs_of_classes
-        watch = self.watch.of(memory)
-        if watch is not self._latest or not self._is_fresh:
-            self._look(watch)
-        self._latest = watch
-        # A workload may set up a variable, such as an empty log for each node.
-        memory.before_first_boot = partial(self._begin_run, watch)
+        if cluster.memory.classes:  # A lab looks after its variables itself.
+            self._latest_watch = self.watches.of(cluster.memory)
 
-    def _look(self, watch: ProgramWatch) -> None:
-        watch.look()
-        self._is_fresh = True
+    def _is_probe(self, run: Run) -> bool:
+        number = run.plan.seed - self._first_seed
+        return number < FIRST_PROBES or number % RUNS_PER_PROBE == 0
 
-    def _begin_run(self, watch: ProgramWatch) -> None:
-        if self._is_fresh:
-            watch.take_settings()
-        self._is_fresh = False
-
-    def _compare(
-        self, run: Run, watch: ProgramWatch, separated: list[FirstValue]
-    ) -> Sharing | None:
-        if sharing := uncopyable_among(watch.suspects):
+    def _compare(self, run: Run, watch: Watch) -> Sharing | None:
+        """Return a finding if a run depends on the variables that may have changed in it."""
+        starts = {variable: watch.starts[variable] for variable in watch.suspects}
+        leftovers = {each: each.earliest for each in watch.leftovers if each.is_written}
+        # A log that earlier searches have filled may be too large by now.
+        starts |= {each: saved for each, saved in leftovers.items() if starts[each].problem}
+        if sharing := uncopyable_among(starts):
             return sharing
-        is_alike = self._is_alike(run, watch, separated)
-        written = [first for first in separated if first.is_written]
-        # The others may have had their first values changed on purpose, as settings.
-        if written and not is_alike and len(written) < len(separated):
-            is_alike = self._is_alike(run, watch, written)
-        self._look(watch)
-        return learning_through(written) if written and not is_alike else None
+        if self._is_alike(run, watch, starts | leftovers):
+            return None
 
-    def _is_alike(self, run: Run, watch: ProgramWatch, separated: list[FirstValue]) -> bool:
+        # The workload may set a variable up, and a cell may have changed one on purpose.
+        with suppress(LabkitError):
+            _, starts_at_boot = self._run_from(run.plan, watch, starts)
+            starts |= starts_at_boot
+        if not self._is_alike(run, watch, starts):
+            return sharing_through([each for each in starts if each.is_written] or starts)
+        for variable, earliest in leftovers.items():
+            with suppress(LabkitError):  # The workload may not work with the earliest value.
+                other_run, at_boot = self._run_from(run.plan, watch, starts | {variable: earliest})
+                if not self._is_alike(other_run, watch, at_boot):
+                    return sharing_through([variable])
+        return None
+
+    def _run_from(self, plan: Plan, watch: Watch, starts: Starts) -> tuple[Run, Starts]:
+        """Make a run with one shared copy of some variables. Return their state at its boot too."""
+        copies = copies_of(starts)
+        at_boot: dict[SharedVariable, Saved] = {}
+
+        def save() -> None:
+            at_boot.update({each: Saved(each.place.value, watch.program) for each in copies})
+
+        def prepare(cluster: Cluster) -> None:
+            cluster.memory.before_first_boot = save
+
+        with Swap([each.place for each in copies], list(copies.values())), on_new_cluster(prepare):
+            return self.experiment.run(plan), at_boot
+
+    def _is_alike(self, run: Run, watch: Watch, starts: Starts) -> bool:
         """Return whether a run is the same with a copy of some variables for each boot."""
         # The workload may read a log, which stays empty with copies. So its inputs are replayed
         # without it. But they are not all that it did if it has called a node's method directly.
-        for repeat in (self._replay_inputs, self._repeat_workload):
-            trace = _with_copies(partial(repeat, run), watch, separated)
-            if trace is not None and behave_alike(run.trace, trace):
-                is_seen = any(map(is_seen_as_attribute, filter(_is_written, separated)))
-                return not is_seen or self._has_same_verdict(run, trace)
+        repeat_workload = partial(self.experiment.repeat, run.plan, watch=nullcontext)
+        for make_run in (partial(self._replay_inputs, run), repeat_workload):
+            boots = _separately(make_run, watch, starts)
+            if boots is not None and boots.is_like(run.trace):
+                return not boots.attributes or self._still_passes(run, watch, starts, boots)
         return False
 
     def _replay_inputs(self, run: Run) -> None:
@@ -213,53 +208,62 @@ class SharingCheck:
         if origin is None or isinstance(run.plan.schedule, Schedule):
             return
         cluster = Cluster(**origin.arguments | {"raise_errors": False})
-        cluster.memory.shared_names = self.experiment.logs_of_classes
         cluster.limit(self.experiment.steps, MAX_CPU_SECONDS_PER_STEP, MAX_STEPS_PER_INSTANT)
         for entry in origin.inputs:
             if not entry.started:
                 repeat_input(cluster, entry)
         run_with_inputs(cluster, origin.inputs, run.seconds, None)
 
-    def _repeat_workload(self, run: Run) -> None:
-        self.experiment.repeat(run.plan, watch=nullcontext)
+    def _still_passes(self, run: Run, watch: Watch, starts: Starts, boots: SeparateBoots) -> bool:
+        """Return whether a pass stands if each node is seen with its own copy as an attribute.
 
-    def _has_same_verdict(self, run: Run, trace: Trace) -> bool:
-        """Return whether the rules still hold if they see each node's own class attributes."""
+        Otherwise replicas that nobody reads would agree by being one object.
+        """
         if run.violation is not None or run.undecided or run.ended:
             return True
-        is_whole = not run.plan.is_partial
-        try:
-            with quietly(run.plan.seed):
-                return earliest_violation(trace, self.experiment.rules, is_whole=is_whole) is None
-        except LabkitError:
-            return False
+        with quietly(run.plan.seed), suppress(LabkitError):
+            is_whole = not run.plan.is_partial
+            if earliest_violation(boots.trace, self.experiment.rules, is_whole=is_whole) is None:
+                return not self._is_probe(run) or self._asserts_hold(run, watch, starts)
+        return False
+
+    def _asserts_hold(self, run: Run, watch: Watch, starts: Starts) -> bool:
+        """Return whether the workload's own assertions hold with copies."""
+        without_rules = replace(self.experiment, rules=())
+        runs: list[Run] = []
+        copies = copies_of(starts)  # The workload may clear a log, which a script has yet to read.
+        with Swap([each.place for each in copies], list(copies.values())):
+            _separately(lambda: runs.append(without_rules.run(run.plan)), watch, starts)
+        return all(each.violation is None for each in runs)
 
 
-def _is_written(first: FirstValue) -> bool:
-    return first.is_written
+def _probe(watch: Watch, run_separately: Callable[[Starts], object]) -> None:
+    """Find the variables that the nodes change, from their present or their earliest values."""
+    if not all(variable.is_written for variable in watch.starts):
+        run_separately(watch.starts)
+    for variable in watch.leftovers:
+        if not variable.is_written:
+            run_separately(watch.starts | {variable: variable.earliest})
 
 
-def _with_copies(
-    make_run: Callable[[], None], watch: ProgramWatch, separated: list[FirstValue]
-) -> Trace | None:
-    """Make a run with copies of some variables, and return its trace as far as it has come."""
-    separations = []
-    traces = []
+def _separately(
+    make_run: Callable[[], object], watch: Watch, starts: Starts
+) -> SeparateBoots | None:
+    """Make a run with copies of some variables, as far as it gets."""
+    clusters: list[SeparateBoots] = []
 
     def separate(cluster: Cluster) -> None:
         memory = cluster.memory
         if memory.classes == watch.classes:
-            memory.program = watch.program
-            memory.separation = Separation(watch.program, separated)
+            memory.separate_boots = SeparateBoots(cluster.trace, watch.program, starts)
         else:  # A factory has defined its classes anew.
-            memory.separation = Separation(memory.program, memory.first_values())
-        memory.before_first_boot = lambda: None
-        separations.append(memory.separation)
-        traces.append(cluster.trace)
+            new_watch = Watch(memory.classes)
+            memory.separate_boots = SeparateBoots(cluster.trace, memory.program, new_watch.starts)
+        clusters.append(memory.separate_boots)
 
     # With other values, the nodes may well fail, and the workload or an input with them.
     with on_new_cluster(separate), quietly(), suppress(Exception):
         make_run()
-    for separation in separations:
-        separation.finish()
-    return traces[0] if traces else None
+    for boots in clusters:
+        boots.finish()
+    return clusters[-1] if clusters else None

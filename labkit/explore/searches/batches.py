@@ -78,7 +78,8 @@ class SeedTask:
 
     def check_independence(self) -> None:
         """Implement `Task`. A script could not read what nodes log in another process."""
-        if suspects := self.sharing.suspects:
+        self.sharing.catch_up()
+        if suspects := self.sharing.watches.suspects():
             raise Unusable(f"{names_of(suspects)}, outside the nodes, does not stay the same")
 
 

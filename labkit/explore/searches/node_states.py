@@ -293,7 +293,7 @@ class NodeStates:
         index = self.states.intern(state, key)
         is_new = self.states[index] is state
         if is_new and harness.process is not None:
-            watcher = harness.process.new_watcher(self._value_for_rules)
+            watcher = changes.Watcher(harness.process.node, substitute=self._value_for_rules)
             changes.apply(state.attributes, watcher.changes() or {}, "own")
         return Effect(event, index, state.sent)
 

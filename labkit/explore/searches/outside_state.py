@@ -30,7 +30,7 @@ def without_outside_state(sharing: SharingCheck, **options: Any) -> Report:
         report = exhaustive(experiment, **options)
     except LabkitError:
         # A node that behaves differently in a replay ends the search with an error.
-        if not sharing.changed_variables():
+        if not sharing.watches.suspects():
             raise
         report = Report(
             outcome=UNKNOWN,
@@ -47,7 +47,7 @@ def without_outside_state(sharing: SharingCheck, **options: Any) -> Report:
         if not report.interrupted:
             sharing.probe(replace(experiment, rules=(), steps=MAX_STEPS_OF_RANDOM_RUN))
 
-    changed = sharing.changed_variables()
+    changed = sharing.watches.suspects()
     if not changed:
         return report
     found = Sharing(f"the nodes change {names_of(changed)}, which they all share", _ADVICE)

@@ -75,6 +75,7 @@ def randomized(
                 progress.update(lambda: _status(search, coverage, time.monotonic() - start_time))
                 if time.monotonic() > deadline and not search.is_over:
                     stopped = f"the time limit of {seconds:g} s was reached"
+        sharing.catch_up()
     except KeyboardInterrupt as interrupt:
         if not search.runs:
             notes = " ".join(getattr(interrupt, "__notes__", ["It was interrupted."]))

@@ -156,14 +156,15 @@ def _first_failure(experiment: Experiment, plans: Sequence[Plan]) -> Attempts:
         for index, plan in enumerate(collecting_garbage(plans)):
             run = sharing.run(plan)
             if run.violation is None:
-                if sharing.found:
-                    raise LabkitError(f"{sharing.found.finding}. {sharing.found.advice}")
                 if run.undecided:
                     unjudged[index] = run.undecided.rstrip(".")
             elif _is_starved(run):
                 unjudged[index] = _STARVED
             else:
                 return Attempts(run, index + 1, unjudged)
+        sharing.catch_up()
+    if sharing.found:
+        raise LabkitError(f"{sharing.found.finding}. {sharing.found.advice}")
     return Attempts(None, len(plans), unjudged)
 
 

@@ -209,22 +209,18 @@ def test_every_unit_has_at_least_two_steps_and_all_names_are_unique():
 
 
 @pytest.mark.parametrize(
-    ("line", "note"),
+    ("line", "is_shared"),
     [
-        ("self.seen = {}", None),
-        ("self.known.add(1)", "each node has its own copy of"),
-        ("Asker.known.add(1)", "all nodes and runs share"),
-        ("global seen; seen = set()", "all nodes and runs share"),
+        ("self.seen = {}", False),
+        ("self.known.add(1)", True),
+        ("global seen; seen = set()", True),
     ],
 )
-def test_only_a_real_change_of_shared_state_is_reported(notebook, line, note):
+def test_only_a_real_change_of_shared_state_is_reported(notebook, line, is_shared):
     names, cell = notebook
     # The check looks up `Echo` and `Ping` after `Asker` has been defined.
     cell(f"# Send a Ping to Echo.\n{SILENT}\n        {line}\n    known = set()")
-    html = check_step(ASK, names).html
-    notes = [text for text in ("its own copy of", "all nodes and runs share") if text in html]
-    assert len(notes) == (note is not None)
-    assert note is None or note in html
+    assert ("all nodes and runs share" in check_step(ASK, names).html) == is_shared
 
 
 def two_askers(find):

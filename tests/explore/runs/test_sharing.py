@@ -93,8 +93,8 @@ def test_a_store_in_a_class_body_is_not_replicated(strategy):
     script = Script(c1=[("n1", Put(1)), ("n2", Get())])
     model = SystemModel(clusters=2, faults=(Crashes(),), asynchronous=True)
     report = search(Forgetful, script, atomic, model, runs=100, strategy=strategy)
-    assert report.outcome == "violated"
-    assert "own copy of `data` in `Forgetful`" in report.text()
+    assert report.outcome == "unknown"
+    assert "`data` in `Forgetful`" in report.headline()
 
 
 def test_what_an_earlier_cluster_has_written_hides_nothing():
@@ -142,7 +142,7 @@ def test_a_violation_with_shared_memory_names_the_variable():
         assert s.call("c2", "n2", Get()).reply.value is None
 
     report = search(store_in({}), workload)
-    assert report.outcome == "violated" and "depends on `data`" in report.text()
+    assert report.outcome == "violated" and "its own `data`" in report.text()
 
 
 def test_an_exported_test_does_not_pass_by_sharing():

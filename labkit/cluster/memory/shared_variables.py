@@ -1,0 +1,129 @@
+"""Remembers the value that each variable had before any node ran.
+
+A notebook runs many clusters and searches, and a variable keeps what their nodes have written. A
+search that knew only its present value would see no change when its own nodes wrote the same.
+"""
+
+from __future__ import annotations
+
+import io
+from dataclasses import dataclass, replace
+from typing import Any
+
+from labkit.cluster.memory.copies import Pickled
+from labkit.cluster.memory.program import Place, Program, can_change
+from labkit.node import Node
+
+# A saved value is copied for each boot of some runs, so it must not be much larger than a run.
+MAX_BYTES = 1_000_000
+# The oldest variables are forgotten beyond this number, so that their programs can be freed.
+_MAX_VARIABLES = 500
+
+_variables: dict[tuple[int, str], SharedVariable] = {}  # by the holder's id and the name
+
+
+class Saved:
+    """The state of one of a program's values at some moment.
+
+    Attributes:
+        object: The value itself, which may have changed since.
+        hash: The hash that the value had.
+        pickled: The state that the value had, or None if it cannot be copied.
+        problem: Why it cannot be copied.
+    """
+
+    def __init__(self, value: Any, program: Program):
+        self.object = value
+        self.hash = program.hasher().hash(value)
+        self.problem = ""
+        self.pickled: Pickled | None = None
+        variables = {id(place.value) for place in program.changeable} - {id(value)}
+        try:
+            self.pickled = Pickled(value, lambda each: _stays(each, variables), _LimitedFile())
+        except Exception as error:  # This calls the user's methods.
+            self.give_up(error)
+
+    def give_up(self, error: Exception) -> None:
+        """Note that the value cannot be copied."""
+        self.pickled = None
+        self.problem = str(error) or type(error).__name__
+
+    def or_newer(self, value: Any, program: Program) -> Saved:
+        """Return this if it is the present state of a value, and otherwise that state."""
+        is_current = value is self.object and program.hasher().hash(value) == self.hash
+        return self if is_current else Saved(value, program)
+
+
+@dataclass(eq=False)
+class SharedVariable:
+    """A variable that all nodes share.
+
+    Attributes:
+        place: Where the variable is.
+        earliest: The value that it had before the first cluster which could reach it.
+        is_written: Whether a node is known to change it.
+    """
+
+    place: Place
+    earliest: Saved
+    is_written: bool = False
+
+
+def shared_variables(program: Program) -> list[SharedVariable]:
+    """Return the variables that a program's nodes may change. Call this before they run."""
+    return [_variable_at(place, program) for place in program.changeable]
+
+
+def add_variable(place: Place, earlier_value: Any, program: Program) -> SharedVariable:
+    """Remember a variable that was assigned although no code names it, as by `setattr`."""
+    program.add_assigned(place)
+    return _remember(SharedVariable(place, Saved(earlier_value, program)))
+
+
+def recall_assignments(program: Program) -> None:
+    """Tell a program of its variables that nodes are known to change, whatever its code says."""
+    for variable in _variables.values():
+        place = program.place_like(variable.place) if variable.is_written else None
+        if place is not None and place not in program.changeable:
+            program.add_assigned(place)
+
+
+def _variable_at(place: Place, program: Program) -> SharedVariable:
+    value = place.value
+    variable = _variables.get(_key(place))
+    # If no node can have assigned a new object, a cell has defined the variable anew.
+    if variable and (value is variable.earliest.object or place in program.assigned):
+        return variable
+    if can_change(value):  # Nodes may have reached the object by another name.
+        for other in _variables.values():
+            if other.earliest.object is value:
+                return _remember(replace(other, place=place))
+    return _remember(SharedVariable(place, Saved(value, program)))
+
+
+def _key(place: Place) -> tuple[int, str]:
+    return id(place.scope.holder), place.name
+
+
+def _remember(variable: SharedVariable) -> SharedVariable:
+    _variables[_key(variable.place)] = variable
+    if len(_variables) > _MAX_VARIABLES:
+        del _variables[next(iter(_variables))]
+    return variable
+
+
+def _stays(value: Any, variables: set[int]) -> bool:
+    """Return whether copies share an object. One that another variable holds is copied for that."""
+    kind = type(value)
+    if kind is int or kind is str or kind is float or kind is tuple:
+        return False
+    if isinstance(value, Node) or str(kind.__module__).startswith("labkit.cluster."):
+        raise TypeError(f"it holds a {kind.__name__}")
+    return id(value) in variables or not can_change(value)
+
+
+class _LimitedFile(io.BytesIO):
+    def write(self, data: Any) -> int:
+        if self.tell() + memoryview(data).nbytes > MAX_BYTES:
+            raise OverflowError(f"it has more than {MAX_BYTES:,} bytes")
+        return super().write(data)
