@@ -19,9 +19,17 @@ from typing import Any
 
 import msgspec
 
+from labkit.engine.data.definition import MAPPINGS, SETS, Sentinel
+
 # A value of one of these types is used as a key without conversion.
 _OWN_KEY_TYPES = frozenset({int, str, bytes, type(None)})
-_COMPARED_BY_IDENTITY = (type, types.ModuleType, types.BuiltinFunctionType, types.CodeType)
+_COMPARED_BY_IDENTITY = (
+    type,
+    types.ModuleType,
+    types.BuiltinFunctionType,
+    types.CodeType,
+    Sentinel,
+)
 _SUSPENDABLE = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
 _SLOTS_OF_ENGINE = ("_labkit_process", "send")  # Every `Node` has these.
 _EMPTY_CELL = types.CellType()
@@ -102,9 +110,9 @@ class _Freezer:
         freeze = self.freeze
         if kind is list:
             return (kind, *map(freeze, value))
-        if kind is dict:
+        if kind in MAPPINGS:
             return (kind, *[(freeze(key), freeze(item)) for key, item in value.items()])
-        if kind is set or kind is frozenset:
+        if kind in SETS:
             if all(type(item) is int for item in value):
                 return (kind, *value)
             return (kind, *sorted(map(freeze, value), key=repr))
