@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from labkit.engine.data.definition import MAPPINGS
 from labkit.engine.data.values import in_order, plain
 from labkit.errors import LabkitError
 
@@ -208,7 +209,7 @@ def freeze(value: Any) -> Any:
         return int(value)
     if value_type in (list, tuple):
         return tuple(freeze(item) for item in value)
-    if value_type is dict:
+    if value_type in MAPPINGS:
         return tuple(in_order((freeze(key), freeze(item)) for key, item in value.items()))
     if value_type in (set, frozenset):
         return frozenset(freeze(item) for item in value)
