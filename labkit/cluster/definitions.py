@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 
 from labkit.engine.data import handlers
 from labkit.engine.data.course_modules import is_provided_module
+from labkit.engine.data.definition import COLLECTIONS
 from labkit.message import Message
 from labkit.node import Node
 
@@ -27,7 +28,7 @@ Namespace = dict[str, Any]
 
 # The built-in objects in which a program may keep its functions and classes.
 _HOLDERS = (
-    dict, list, tuple, set, frozenset, CellType,
+    *COLLECTIONS, CellType,
     MethodType, partial, property, cached_property, classmethod, staticmethod,
 )  # fmt: skip
 # A collection may be a table of functions. One with more items is data, and slow to search.

@@ -17,6 +17,7 @@ from typing import Any
 
 from labkit.cluster.forking import Input
 from labkit.cluster.simulation import FIRST_INSTANT, Cluster
+from labkit.engine.data.definition import FrozenDict
 from labkit.engine.data.records import field_names
 from labkit.engine.faults.faults import Fault
 from labkit.engine.network import latency
@@ -211,6 +212,8 @@ class _Source:
         if (names := field_names(type(value))) is not None:
             fields = {name: getattr(value, name) for name in names}
             return self.instance(type(value), [], _without_defaults(type(value), fields))
+        if isinstance(value, FrozenDict):
+            return f"frozendict({self._collection(dict(value))})"
         if isinstance(value, dict | list | tuple | set | frozenset):
             return self._collection(value)
         return self._name(placeholder, value)

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from labkit.checkers.runs.evidence import cite, describe_step, describe_value
 from labkit.checkers.runs.past import Past
 from labkit.checkers.runs.steps import Step
+from labkit.engine.data.definition import MAPPINGS
 from labkit.engine.data.snapshots import is_same
 from labkit.engine.data.values import messages_in, plain_or_class_name
 from labkit.engine.data.violation import Evidence, Violation
@@ -99,7 +100,7 @@ def _items_of(value: Any) -> dict[Any, Any]:
     """Return a collection's items by key, index or element. Another value has none."""
     if isinstance(value, set | frozenset):
         return dict.fromkeys(value, True)
-    if isinstance(value, dict):
+    if isinstance(value, MAPPINGS):
         return {} if "$" in value else dict(value)
     return dict(enumerate(value)) if isinstance(value, list | deque) else {}
 

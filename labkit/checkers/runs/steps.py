@@ -16,6 +16,7 @@ import msgspec
 
 from labkit.checkers.runs.names import mention
 from labkit.engine.data.changes import Form, NodeState, apply, read
+from labkit.engine.data.definition import MAPPINGS
 from labkit.engine.data.given_names import judged_name, written_name
 from labkit.engine.data.kinds import (
     EFFECT_KINDS,
@@ -173,7 +174,7 @@ class Envelope(msgspec.Struct, eq=False):
 def _contains(data: Any, value: Any) -> bool:
     if data == value:
         return True
-    if isinstance(data, dict):
+    if isinstance(data, MAPPINGS):
         return any(key == value or _contains(item, value) for key, item in data.items())
     if isinstance(data, list):
         return any(_contains(item, value) for item in data)

@@ -16,6 +16,7 @@ from functools import lru_cache, partial
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, get_args
 
+from labkit.engine.data.definition import MAPPINGS, SEQUENCES, SETS
 from labkit.engine.data.given_names import judged_name
 from labkit.engine.data.handlers import handled
 from labkit.message import Error, Message, Signed
@@ -119,9 +120,9 @@ class _Reader:
             return [value.fget, value.fset]
         if isinstance(value, partial):
             return [value.func, value.args, value.keywords]
-        if isinstance(value, dict):
+        if isinstance(value, MAPPINGS):
             return [*value, *value.values()]
-        if isinstance(value, list | tuple | set | frozenset):
+        if isinstance(value, SEQUENCES + SETS):
             return value
         return [type(value), *get_args(value)]  # `get_args` finds `Entry` in `list[Entry]`
 

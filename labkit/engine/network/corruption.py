@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from labkit.engine.data import mappings, records
+from labkit.engine.data.definition import MAPPINGS
 
 Path = tuple[Any, ...]  # the field names, indices and keys that lead to a value inside another
 
@@ -35,11 +36,11 @@ def mix(old: Any, new: Any, rng: random.Random) -> Any:
         return None
     if (new_fields := records.fields_of(new)) is not None:
         return records.build(type(new), mix(records.fields_of(old), new_fields, rng))
-    if type(new) not in (str, bytes, list, tuple) and not isinstance(new, dict):
+    if type(new) not in (str, bytes, list, tuple) and not isinstance(new, MAPPINGS):
         return None
 
     tear_position = rng.randint(0, len(new))
-    if isinstance(new, dict):
+    if isinstance(new, MAPPINGS):
         written_items = dict(list(new.items())[:tear_position])
         return _updated(old, written_items)
     return new[:tear_position] + old[tear_position:]
@@ -60,7 +61,7 @@ def _scalars(value: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
     elif kind in (list, tuple):
         for index, item in enumerate(value):
             yield from _scalars(item, (*path, index))
-    elif isinstance(value, dict):
+    elif isinstance(value, MAPPINGS):
         for key, item in value.items():
             yield from _scalars(item, (*path, key))
 
@@ -74,7 +75,7 @@ def _replace_at(value: Any, path: Path, scalar: Any) -> Any:
 
     key = path[0]
     new_item = _replace_at(value[key], path[1:], scalar)
-    if isinstance(value, dict):
+    if isinstance(value, MAPPINGS):
         return _updated(value, {key: new_item})
     items = list(value)
     items[key] = new_item

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import structs
 
+from labkit.engine.data.definition import MAPPINGS
 from labkit.engine.data.given_names import written_name
 from labkit.engine.data.kinds import (
     DISK_SETTINGS,
@@ -353,7 +354,7 @@ def _as_source(value: Any) -> str:
     if isinstance(value, float):
         # A tiny number must not appear as zero.
         return repr(round(value, _FLOAT_DECIMALS) or value)
-    if isinstance(value, dict):
+    if isinstance(value, MAPPINGS):
         items = [f"{key!r}: {_as_source(item)}" for key, item in value.items()]
         return "{" + ", ".join(items) + "}"
     # The same run must read the same in every process, whatever its hash seed and its addresses.

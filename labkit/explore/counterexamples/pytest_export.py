@@ -14,6 +14,7 @@ from typing import Any
 from labkit.catalog.importer import COURSE_IMPORT
 from labkit.checkers.runs.invariants import Violation
 from labkit.engine.data.course_modules import is_course_module
+from labkit.engine.data.definition import MAPPINGS, SEQUENCES, SETS
 from labkit.engine.data.topology import Topology
 from labkit.engine.faults.faults import Faults
 from labkit.engine.network import latency
@@ -221,9 +222,9 @@ def _classes_in(value: Any) -> Iterator[type]:
     if isinstance(value, Message):
         yield type(value)
         items = [getattr(value, name) for name in value.__struct_fields__]
-    elif isinstance(value, dict):
+    elif isinstance(value, MAPPINGS):
         items = value.items()
-    elif isinstance(value, list | tuple | set | frozenset):
+    elif isinstance(value, SEQUENCES + SETS):
         items = value
     for item in items:
         yield from _classes_in(item)

@@ -10,16 +10,17 @@ from __future__ import annotations
 import marshal
 import site
 import sys
-from collections import deque
 from functools import cached_property, partial
 from types import CodeType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any
 from zlib import crc32
 
+from labkit.engine.data.definition import MAPPINGS, SCALARS, SEQUENCES, SETS
+
 # A checksum for each global name of a module.
 Fingerprint = dict[str, int]
 
-_PLAIN_TYPES = {type(None), bool, int, float, complex, str, bytes, bytearray}
+_PLAIN_TYPES = SCALARS | {complex, bytearray}
 # Later versions also record which values are shared or interned, which differs between processes.
 _MARSHAL_VERSION = 2
 # The attributes that hold the code of Python's wrappers.
@@ -141,11 +142,11 @@ class _Checksums:
             return self._parts_of_class(value)
         if kind in _WRAPPED:
             return [getattr(value, name) for name in _WRAPPED[kind]]
-        if issubclass(kind, dict):
+        if issubclass(kind, MAPPINGS):
             return sorted(map(self.of, list(value.items())))
-        if issubclass(kind, set | frozenset):
+        if issubclass(kind, SETS):
             return sorted(map(self.of, list(value)))
-        if issubclass(kind, list | tuple | deque):
+        if issubclass(kind, SEQUENCES):
             return list(value)
         if kind in (range, slice):
             return [value.start, value.stop, value.step]
