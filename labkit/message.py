@@ -22,8 +22,8 @@ MAX_INT = 2**64 - 1
 class Message(msgspec.Struct, frozen=True, gc=False, tag_field="$", tag=True):
     """A message. Subclass it, and declare the fields with their types.
 
-    Fields may be numbers, strings, bytes, booleans, None, lists, tuples, dicts, sets, enums,
-    dataclasses and other messages, nested to any depth. `send` checks each value against its
+    Fields may be numbers, strings, bytes, booleans, None, lists, tuples, dicts, frozendicts, sets,
+    enums, dataclasses and other messages, nested to any depth. `send` checks each value against its
     declared type, such as `list[Entry]`. Where the type leaves it open, as `Any` and a bare `list`
     do, a value arrives with the types that it had. Messages are immutable and compare by value.
 

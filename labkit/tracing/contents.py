@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections import deque
 from collections.abc import Callable, Iterator
 from enum import Enum
 from functools import lru_cache
@@ -19,12 +18,20 @@ from typing import Any, Literal
 
 import msgspec
 
+from labkit.engine.data.definition import (
+    COLLECTIONS,
+    FROZEN_COLLECTIONS,
+    MAPPINGS,
+    SCALARS,
+    SETS,
+    Sentinel,
+)
 from labkit.message import Message
 from labkit.node import Node
 
 Shape = Literal["mapping", "sequence", "set", "object"]
 
-ATOMS = frozenset({type(None), bool, int, float, str, bytes})
+ATOMS = SCALARS
 MISSING: Any = object()  # stands for the value of a key that a container does not have
 
 # Values that differ only below this depth count as different. That also ends every cycle.
@@ -47,15 +54,7 @@ class _QueueBase:
         return item_of(attributes_of(queue)["_queue"], index)
 
 
-_SHAPES_BY_BASE: dict[type, Shape] = {
-    dict: "mapping",
-    list: "sequence",
-    tuple: "sequence",
-    deque: "sequence",
-    _QueueBase: "sequence",
-    set: "set",
-    frozenset: "set",
-}
+_SHAPES_BY_BASE: dict[type, Any] = {**COLLECTIONS, _QueueBase: "sequence"}
 
 
 def _cached_by_class[Result](function: Callable[[type], Result]) -> Callable[[type], Result]:
@@ -118,7 +117,7 @@ def _is_frozen(kind: type) -> bool:
     if issubclass(kind, msgspec.Struct):
         return kind.__struct_config__.frozen
     dataclass_options = getattr(kind, "__dataclass_params__", None)
-    return issubclass(kind, tuple | frozenset) or getattr(dataclass_options, "frozen", False)
+    return issubclass(kind, FROZEN_COLLECTIONS) or getattr(dataclass_options, "frozen", False)
 
 
 def is_mutable(value: Any) -> bool:
@@ -179,9 +178,10 @@ def flatten(container: Any) -> list[Any]:
     base = base_of(type(container))
     if base is None:
         container = attributes_of(container)
-    elif base is not dict:
+        base = dict
+    elif base not in MAPPINGS:
         return list(base.__iter__(container))
-    return [*dict.keys(container), *dict.values(container)]
+    return [*base.keys(container), *base.values(container)]
 
 
 def items_of(container: Any) -> dict[Any, Any]:
@@ -197,7 +197,7 @@ def items_of(container: Any) -> dict[Any, Any]:
         keys = [key if is_plain_key(key) else KeyProxy(key) for key in keys]
     if shape == "set":
         return dict.fromkeys(keys, True)
-    return dict(zip(keys, dict.values(container), strict=True))
+    return dict(zip(keys, base_of(type(container)).values(container), strict=True))
 
 
 def item_of(container: Any, key: Any) -> Any:
@@ -205,11 +205,11 @@ def item_of(container: Any, key: Any) -> Any:
     base = base_of(type(container))
     if base is None:
         return attributes_of(container).get(key, MISSING)
-    if base in (dict, set, frozenset) and not has_plain_keys(container):
+    if (base in MAPPINGS or base in SETS) and not has_plain_keys(container):
         return items_of(container).get(key, MISSING)  # Keys with the same hash would be compared.
-    if base is dict:
-        return dict.get(container, key, MISSING)
-    if base is set or base is frozenset:
+    if base in MAPPINGS:
+        return base.get(container, key, MISSING)
+    if base in SETS:
         return True if base.__contains__(container, key) else MISSING
     if type(key) is int and -size_of(container) <= key < size_of(container):
         return base.__getitem__(container, key)
@@ -227,14 +227,14 @@ def has_plain_keys(container: Any) -> bool:
 def is_plain_key(value: Any) -> bool:
     """Return whether a value can be hashed and compared without running the program's code."""
     kind: type = type(value)
-    if kind in ATOMS:
+    if kind in ATOMS or kind is Sentinel:
         return True
     if issubclass(kind, Enum):
         return kind.__hash__ is Enum.__hash__ or type(kind.__hash__) is not FunctionType
     if FunctionType in (type(kind.__hash__), type(kind.__eq__)):
         return False
-    if issubclass(kind, tuple | frozenset):
-        return all(map(is_plain_key, elements_of(value)))
+    if issubclass(kind, FROZEN_COLLECTIONS):
+        return all(map(is_plain_key, flatten(value)))
     return issubclass(kind, Message) and all(map(is_plain_key, attributes_of(value).values()))
 
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from types import FunctionType, MemberDescriptorType
 from typing import Any
 
+from labkit.engine.data.definition import MAPPINGS
 from labkit.engine.runtime.disk import CorruptDisk, Disk, stored_items, stored_key, unreadable_keys
 from labkit.engine.runtime.timers import Timer
 from labkit.node import Node
@@ -83,7 +84,7 @@ def _call(call: ast.Call, variables: Mapping[str, Any]) -> Any:
         case ast.Call(func=ast.Attribute(value=owner, attr="get"), args=[key, *rest], keywords=[]):
             default = evaluate(rest[0], variables) if rest else None
             mapping = evaluate(owner, variables)
-            if type(mapping) in DISK_TYPES or base_of(type(mapping)) is dict:
+            if type(mapping) in DISK_TYPES or base_of(type(mapping)) in MAPPINGS:
                 return _item(mapping, evaluate_key(key, variables), default)
     return MISSING
 

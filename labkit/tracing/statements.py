@@ -24,6 +24,7 @@ _MAX_NAME_LENGTH = 80  # of an expression, beside its value
 _PURE_FUNCTIONS = frozenset(
     {"abs", "all", "any", "bool", "dict", "enumerate", "float", "frozenset", "int", "isinstance"}
     | {"len", "list", "max", "min", "range", "set", "sorted", "str", "sum", "tuple", "zip"}
+    | {"frozendict"}
 )
 _PURE_METHODS = frozenset({"get", "items", "keys", "values", "copy", "count", "index"})
 

@@ -13,6 +13,7 @@ from itertools import islice
 from types import FunctionType, MethodType
 from typing import Any, NamedTuple
 
+from labkit.engine.data.definition import Sentinel
 from labkit.engine.data.records import TEXT_TYPES
 from labkit.engine.data.shortening import MAX_NAME_LENGTH, shorten
 from labkit.engine.runtime.futures import Later
@@ -21,6 +22,7 @@ from labkit.tracing.contents import (
     ATOMS,
     KeyProxy,
     attributes_of,
+    base_of,
     elements_of,
     flatten,
     has_plain_keys,
@@ -272,6 +274,8 @@ def _opaque_text(value: Any) -> str:
         if value._name_ is None:  # A flag with no bits has no name.
             return f"{kind.__name__}({text_of(value._value_)})"
         return f"{kind.__name__}.{value._name_}"
+    if kind is Sentinel:
+        return str(value.__name__)
     if kind is Timer:
         return timer_text(value.name, value.id)
     if kind is Later:
@@ -313,12 +317,13 @@ def _record_layout(name: str, fields: dict[str, Any], depth: int) -> _Layout:
 
 def _mapping_layout(mapping: Any, depth: int) -> _Layout:
     # A trace that was loaded from a file holds each message as a dict, with its class under "$".
-    class_name = dict.get(mapping, "$")
+    base = base_of(type(mapping))
+    class_name = base.get(mapping, "$")
     if type(class_name) is str:
-        fields = {key: item for key, item in dict.items(mapping) if type(key) is str and key != "$"}
+        fields = {key: item for key, item in base.items(mapping) if type(key) is str and key != "$"}
         return _record_layout(class_name, fields, depth)
 
-    pairs: Iterable[tuple[Any, Any]] = dict.items(mapping)
+    pairs: Iterable[tuple[Any, Any]] = base.items(mapping)
     # An `OrderedDict` keeps an order of its own, and hashes its keys to follow it.
     if issubclass(type(mapping), OrderedDict) and has_plain_keys(mapping):
         pairs = OrderedDict.items(mapping)

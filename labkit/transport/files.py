@@ -21,6 +21,7 @@ could not write (Rebello et al., "Can Applications Recover from fsync Failures?"
 
 from __future__ import annotations
 
+import functools
 import os
 import random
 import struct
@@ -32,7 +33,7 @@ import msgspec
 
 from labkit.engine.runtime.disk import Store
 from labkit.errors import LabkitError
-from labkit.transport.storage_codec import pack, unpack
+from labkit.transport.storage_codec import declared_class, pack, unpack
 
 try:
     import fcntl
@@ -73,6 +74,7 @@ class FileStore(Store):
         self._log_fd = -1  # the log's file descriptor
         self._log_size = 0  # the size of the log, in bytes
         self._compacted_size = 0  # the size of the log after the last compaction or recovery
+        self._find_class = functools.cache(declared_class)
         try:
             path = self._directory / "log"
             (self._directory / "log.new").unlink(missing_ok=True)
@@ -216,8 +218,8 @@ class FileStore(Store):
         self, key: Any, value: Any, deleted: bool, prefix_length: int = 0
     ) -> tuple[Any, Any, bool]:
         """Reverse `_pack_write`."""
-        key = unpack(key)
-        value = unpack(value)
+        key = unpack(key, self._find_class)
+        value = unpack(value, self._find_class)
         if prefix_length:
             value = self.durable[key][:prefix_length] + value
         return key, value, deleted

@@ -19,13 +19,15 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import partial
+from functools import cache, lru_cache, partial
 from typing import Any, Union
 
 import msgspec
 
+from labkit.engine.data.definition import SETS
+from labkit.engine.data.hints import class_of, parts_of
 from labkit.engine.data.part_messages import kind_for
-from labkit.engine.data.sending import as_declared, survives_encoding
+from labkit.engine.data.sending import another, as_declared, survives_encoding
 from labkit.engine.runtime.process import Process
 from labkit.errors import LabkitError
 from labkit.message import Message
@@ -169,12 +171,13 @@ class Codec:
                     "of them"
                 )
         self._decode_known_packet = self._make_decoder()
+        self._known_class = lru_cache(maxsize=1024)(self._find_class)
 
     def encode(self, id: int, call: int | None, reply: int | None, message: Message) -> bytes:
         """Return a packet as a frame. `Node.send` has checked that the message can be encoded."""
         if survives_encoding(message):
             return framed(_encode((id, call, reply, message)))
-        fields = storage_codec.pack(msgspec.structs.asdict(message))
+        fields = storage_codec.pack(msgspec.structs.asdict(message), _module_and_name)
         return framed(_encode((id, call, reply, [_tag(type(message)), fields])))
 
     def decode(self, body: bytes, receiver: Process | None = None) -> Packet:
@@ -185,9 +188,14 @@ class Codec:
             Unreadable: The class of its message is unknown here, or has other fields.
         """
         try:
-            return self._decode_known_packet(body)  # type: ignore[no-any-return]
+            packet: Packet = self._decode_known_packet(body)
         except Exception:
-            return self._decode_slowly(body, receiver)
+            packet = self._decode_slowly(body, receiver)
+        if not _declares_set(type(packet[-1])):
+            return packet
+        # A copy has its sets in the order that they have in a simulation.
+        id, call, reply, message = packet
+        return id, call, reply, another(message)
 
     def _make_decoder(self) -> Any:
         """Return a function that decodes packets with messages of the known classes in one pass."""
@@ -219,7 +227,7 @@ class Codec:
             if packed_fields is None:
                 message = msgspec.msgpack.decode(raw, type=kind)
             else:
-                fields = storage_codec.unpack(packed_fields, partial(self._find_class, kind))
+                fields = storage_codec.unpack(packed_fields, partial(self._known_class, kind))
                 message = as_declared(kind, fields)
         except Exception as error:
             raise Unreadable(
@@ -233,6 +241,10 @@ class Codec:
 
     def _find_class(self, carrier: type[Message], module: str, name: str) -> Any:
         """Find the class of a value in a message. A stranger must not choose one of a library."""
+        for kind in map(class_of, parts_of(carrier)):
+            if storage_codec.is_data_class(kind) and _module_and_name(kind) == (module, name):
+                return kind
+
         own_modules = [carrier.__module__, *self.modules]
         if module in own_modules:
             own_modules.insert(0, module)
@@ -251,7 +263,7 @@ class Codec:
     ) -> type[Message] | None:
         """Find a message class by its name, which may include a part, as in "raft.Vote"."""
         part, _, name = tag.rpartition(".")
-        candidates = [kind for kind in _all_subclasses(Message) if _tag(kind) == name]
+        candidates = [kind for kind in storage_codec.all_subclasses(Message) if _tag(kind) == name]
         if part:
             modules = receiver.parts.message_modules(part) if receiver else set()
             if of_part := [kind for kind in candidates if kind.__module__ in modules]:
@@ -270,6 +282,15 @@ def modules_of(program: type) -> list[str]:
     return [base.__module__ for base in program.__mro__]
 
 
+def _module_and_name(kind: type) -> tuple[str, str]:
+    return kind.__module__, kind.__qualname__
+
+
+@cache
+def _declares_set(kind: type[Message]) -> bool:
+    return any(class_of(part) in SETS for part in parts_of(kind))
+
+
 def _has_decoder(kind: type[Message]) -> bool:
     try:
         msgspec.msgpack.Decoder(kind)
@@ -280,10 +301,3 @@ def _has_decoder(kind: type[Message]) -> bool:
 
 def _tag(kind: type[Message]) -> str:
     return str(kind.__struct_config__.tag)
-
-
-def _all_subclasses(kind: type[Message]) -> Iterator[type[Message]]:
-    """Yield the direct and indirect subclasses of a class, with older siblings first."""
-    for child in kind.__subclasses__():
-        yield child
-        yield from _all_subclasses(child)

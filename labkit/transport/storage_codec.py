@@ -9,54 +9,73 @@ from __future__ import annotations
 import enum
 import sys
 from collections import defaultdict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any
+from typing import Any, assert_never
 
 from labkit.engine.data import mappings, records
-from labkit.engine.data.values import SCALARS
+from labkit.engine.data.definition import COLLECTIONS, SCALARS, SETS, base_of, shape_of
+from labkit.engine.data.values import build_set
 from labkit.errors import LabkitError
 
+# The classes that are written as their name and their items.
 _CONTAINERS: dict[str, type[Any]] = {
-    "list": list,
-    "tuple": tuple,
-    "set": set,
-    "frozenset": frozenset,
-    "bytearray": bytearray,
+    kind.__name__: kind
+    for kind in (*COLLECTIONS, bytearray)
+    if shape_of(kind) != "mapping" and kind is not deque
 }
 
 # MessagePack has no larger integers, so those are written as text.
 _PACKABLE_INTEGERS = range(-(1 << 63), 1 << 64)
 
 
-def pack(value: Any) -> Any:
-    """Convert a value that `labkit.engine.data.values.copy` allows to the types of MessagePack."""
-    kind = type(value)
+def pack(value: Any, name_class: Callable[[type], tuple[str, str]] | None = None) -> Any:
+    """Convert a value that `labkit.engine.data.values.copy` allows to the types of MessagePack.
+
+    Args:
+        value: The value.
+        name_class: Returns the module and the name of a class. The default refuses a class that a
+            new process would not have yet when it opens its disk.
+    """
+    kind: type = type(value)
     if kind is int and value not in _PACKABLE_INTEGERS:
         return ["int", str(value)]
     if kind in SCALARS:
         return value
-    if kind in records.TEXT_TYPES:
-        return [kind.__name__, records.to_text(value)]
-    if isinstance(value, enum.Flag):  # A combination of flags cannot be looked up by name.
-        return ["flag", *_module_and_name(kind), value.value]
-    if isinstance(value, enum.Enum):
-        return ["enum", *_module_and_name(kind), value.name]
-    if kind not in _CONTAINERS.values() and (fields := records.fields_of(value)) is not None:
-        packed_fields = {name: pack(item) for name, item in fields.items()}
-        return ["message", *_module_and_name(kind), packed_fields]
-    if isinstance(value, dict):
-        return _pack_dict(value)
-    if kind is deque:
-        return ["deque", pack(list(value)), value.maxlen]
-    return [kind.__name__, *(pack(item) for item in value)]
+    name_class = name_class or _importable_name
+    match shape := shape_of(kind):
+        case "text":
+            return [kind.__name__, records.to_text(value)]
+        case "enum":
+            return _pack_member(value, *name_class(kind))
+        case "record":
+            names = records.field_names(kind) or ()
+            fields = {name: pack(getattr(value, name), name_class) for name in names}
+            return ["message", *name_class(kind), fields]
+        case "mapping":
+            return _pack_mapping(value, name_class)
+        case "sequence" if isinstance(value, deque):
+            return ["deque", pack(list(value), name_class), value.maxlen]
+        case "sequence" | "set" | "bytearray":
+            base = base_of(kind) or kind
+            return [base.__name__, *(pack(item, name_class) for item in value)]
+        case "scalar" | None:
+            raise LabkitError(f"a {kind.__name__} is not data, so it cannot be stored or sent")
+        case _:
+            assert_never(shape)
 
 
-def _pack_dict(value: dict[Any, Any]) -> list[Any]:
+def _pack_member(member: enum.Enum, module: str, name: str) -> list[Any]:
+    if isinstance(member, enum.Flag):  # A combination of flags cannot be looked up by name.
+        return ["flag", module, name, member.value]
+    return ["enum", module, name, member.name]
+
+
+def _pack_mapping(value: Any, name_class: Callable[[type], tuple[str, str]]) -> list[Any]:
     # Keys and values alternate.
-    items = ["dict", *(pack(part) for item in value.items() for part in item)]
+    items = ["dict", *(pack(part, name_class) for item in value.items() for part in item)]
     if factory := mappings.dataclass_factory(value):
-        return ["defaultdict", *_module_and_name(factory), items]
+        return ["defaultdict", *name_class(factory), items]
     return items if type(value) is dict else ["mapping", mappings.kind_of(value), items]
 
 
@@ -75,8 +94,9 @@ def unpack(data: Any, find_class: Callable[[str, str], Any] | None = None) -> An
     find_class = find_class or declared_class
     unpack_part = partial(unpack, find_class=find_class)
     tag, *rest = data
-    if tag in _CONTAINERS:
-        return _CONTAINERS[tag](unpack_part(item) for item in rest)
+    if kind := _CONTAINERS.get(tag):
+        items = map(unpack_part, rest)
+        return build_set(kind, items) if kind in SETS else kind(items)
     if tag == "dict":
         parts = [unpack_part(part) for part in rest]
         return dict(zip(parts[::2], parts[1::2], strict=True))
@@ -113,7 +133,7 @@ def _unpack_instance(data: list[Any], find_class: Callable[[str, str], Any]) -> 
         ) from None
 
 
-def _module_and_name(kind: type) -> tuple[str, str]:
+def _importable_name(kind: type) -> tuple[str, str]:
     if "<locals>" in kind.__qualname__:
         raise LabkitError(
             f"{kind.__name__} is declared inside a function: a class that is stored or sent must "
@@ -129,11 +149,27 @@ def is_data_class(value: Any) -> bool:
     )
 
 
+def all_subclasses(kind: type) -> Iterator[Any]:
+    """Yield the direct and indirect subclasses of a class, with older siblings first."""
+    child: type
+    for child in type.__subclasses__(kind):
+        yield child
+        yield from all_subclasses(child)
+
+
 def declared_class(module: str, name: str) -> Any:
     """Return an enum or a record class of a loaded module, or raise LabkitError."""
     value: Any = sys.modules.get(module)
     for attribute in name.split("."):
         value = getattr(value, attribute, None)
+    if not is_data_class(value):
+        # After `Vote = namedtuple("Ballot", ...)`, no variable has the name of the class.
+        namesakes = [
+            kind
+            for kind in all_subclasses(object)
+            if kind.__qualname__ == name and kind.__module__ == module
+        ]
+        value = next(filter(is_data_class, reversed(namesakes)), None)
     if not is_data_class(value):
         raise LabkitError(
             f"the data holds a {name}, which {module} does not declare at its top level"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator
 from typing import Any
 
-from labkit.engine.data.values import SCALARS, plain
+from labkit.engine.data.definition import SCALARS
+from labkit.engine.data.values import plain
 
 
 def hash_key(data: Any) -> Hashable:

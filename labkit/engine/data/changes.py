@@ -14,6 +14,7 @@ from contextlib import suppress
 from types import MemberDescriptorType
 from typing import Any, Literal
 
+from labkit.engine.data.definition import MAPPINGS
 from labkit.engine.data.opaque import Opaque
 from labkit.engine.data.snapshots import (
     Snapshot,
@@ -338,7 +339,7 @@ class Watcher:
         earlier_count = self._recorded_counts.get(name, 0)
         self._recorded_counts[name] = earlier_count + count
         if earlier_count + count >= _MAX_RECORDED_VALUES and earlier_count > 0:
-            is_dict = isinstance(snapshot.value, dict)
+            is_dict = isinstance(snapshot.value, MAPPINGS)
             value_bytes = _BYTES_PER_DICT_VALUE if is_dict else _BYTES_PER_LIST_VALUE
             self._on_large(name, count * value_bytes)
 

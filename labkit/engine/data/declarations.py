@@ -9,7 +9,6 @@ into a list. So this module follows a loose type itself, and leaves its exact pa
 from __future__ import annotations
 
 import enum
-import types
 import typing
 from collections.abc import Callable, Iterator
 from functools import cache, partial
@@ -18,31 +17,31 @@ from typing import Any, NoReturn
 import msgspec
 
 from labkit.engine.data import records, values
+from labkit.engine.data.definition import MAPPINGS, SCALARS, SETS
 from labkit.engine.data.given_names import judged_name
-from labkit.engine.data.values import SCALARS
+from labkit.engine.data.hints import (
+    CONTAINERS,
+    UNIONS,
+    arguments_of,
+    class_of,
+    field_hints,
+    is_any,
+    is_bare,
+    parts_of,
+    resolved,
+)
 from labkit.errors import LabkitError
 
 Copier = Callable[[Any], Any]
 
-_CONTAINERS = (list, tuple, dict, set, frozenset)
-_UNIONS = (typing.Union, types.UnionType)
 _encode = msgspec.msgpack.Encoder().encode
 
 
 def is_loose(hint: Any) -> bool:
     """Return whether decoding can fail to restore a value of this type."""
-    unvisited = [hint]
-    visited = []  # A type may contain itself.
-    while unvisited:
-        part = unvisited.pop()
-        if _is_any(part) or _is_bare(part) or _is_undecodable_enum(part):
-            return True
-        if part not in visited:
-            visited.append(part)
-            unvisited += _field_hints(part).values()
-            if _class_of(part) in _CONTAINERS + _UNIONS:
-                unvisited += typing.get_args(part)
-    return False
+    return any(
+        is_any(part) or is_bare(part) or _is_undecodable_enum(part) for part in parts_of(hint)
+    )
 
 
 def decoder(hint: Any) -> Callable[[bytes], Any]:
@@ -71,21 +70,41 @@ def copier(hint: Any, enclosing: dict[Any, Copier] | None = None) -> Copier:
         TypeError: No message can declare this type.
     """
     enclosing = enclosing or {}
+    hint = resolved(hint)
     if not is_loose(hint):
         return _converter(hint)
-    if _is_any(hint):
+    if is_any(hint):
         return _copy_anything
     if _is_undecodable_enum(hint):
         return partial(_member, hint)
-    if _class_of(hint) in _UNIONS:
+    if class_of(hint) in UNIONS:
         return _union_copier(hint, enclosing)
-    if _field_hints(hint):
-        return enclosing.get(hint) or _record_copier(hint, enclosing)
+    if hint in enclosing:
+        return enclosing[hint]
+    if typing.is_typeddict(class_of(hint)):
+        return _typed_dict_copier(hint, enclosing)
+    if field_hints(hint):
+        return _record_copier(hint, enclosing)
 
-    kind = _class_of(hint)
+    kind = class_of(hint)
     convert = _converter(hint)
-    copy = _copy_anything if _is_bare(hint) else _container_copier(hint, enclosing)
-    return lambda value: copy(value) if isinstance(value, kind) else convert(value)
+    copy = _copy_anything if is_bare(hint) else _container_copier(hint, enclosing)
+    return lambda value: (
+        copy(value) if isinstance(value, kind) else _copy_as(kind, value, copy, convert)
+    )
+
+
+def _copy_as(kind: type, value: Any, copy: Copier, convert: Copier) -> Any:
+    """Copy a value of another class than its field declares. A frozendict can fill a dict."""
+    if kind in _equal_classes(value):
+        # The first copy refuses a value that would lose an attribute.
+        return copy(kind(values.copy(value)))
+    return convert(value)
+
+
+def _equal_classes(value: Any) -> tuple[type, ...]:
+    """Return the classes of the mappings or the sets that can equal a value."""
+    return next((family for family in (MAPPINGS, SETS) if isinstance(value, family)), ())
 
 
 @cache
@@ -95,7 +114,7 @@ def field_converters(kind: type) -> dict[str, Copier]:
     It leaves a value alone unless the result equals it, as 20.0 equals 20.
     """
     return {
-        name: partial(_convert_if_equal, copier(hint)) for name, hint in _field_hints(kind).items()
+        name: partial(_convert_if_equal, copier(hint)) for name, hint in field_hints(kind).items()
     }
 
 
@@ -147,16 +166,20 @@ def _copy_anything(value: Any) -> Any:
 
 
 def _container_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
-    kind = _class_of(hint)
-    arguments = typing.get_args(hint)
+    kind = class_of(hint)
+    arguments = arguments_of(hint)
     copiers = [copier(argument, enclosing) for argument in arguments if argument is not ...]
-    if kind is dict:
+    if kind in MAPPINGS:
         copy_key, copy_value = copiers
-        return lambda items: {copy_key(key): copy_value(value) for key, value in items.items()}
+
+        def copy_dict(items: Any) -> dict[Any, Any]:
+            return {copy_key(key): copy_value(value) for key, value in items.items()}
+
+        return copy_dict if kind is dict else lambda items: kind(copy_dict(items))
     if kind is tuple and ... not in arguments:
         return partial(_copy_fixed_tuple, copiers)
 
-    build = partial(values.build_set, kind) if kind in (set, frozenset) else kind
+    build = partial(values.build_set, kind) if kind in SETS else kind
     return lambda items: build(map(copiers[0], items))
 
 
@@ -167,10 +190,10 @@ def _copy_fixed_tuple(copiers: list[Copier], items: tuple[Any, ...]) -> tuple[An
 
 
 def _union_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
-    members = typing.get_args(hint)
-    if any(map(_is_any, members)):
+    members = arguments_of(hint)
+    if any(map(is_any, members)):
         return _copy_anything
-    copiers = {_class_of(member): copier(member, enclosing) for member in members}
+    copiers = {_class_of_values(member): copier(member, enclosing) for member in members}
     convert = _converter(hint)
 
     def copy_union(value: Any) -> Any:
@@ -178,11 +201,31 @@ def _union_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
             if kind in copiers:
                 return copiers[kind](value)
         for kind, copy in copiers.items():
-            if _stands_for(type(value), kind):
+            if _stands_for(type(value), kind) or kind in _equal_classes(value):
                 return copy(value)
         return convert(value)
 
     return copy_union
+
+
+def _class_of_values(hint: Any) -> Any:
+    kind = class_of(hint)
+    return dict if typing.is_typeddict(kind) else kind
+
+
+def _typed_dict_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
+    required_keys = class_of(hint).__required_keys__
+    convert = _converter(hint)
+    copiers: dict[str, Copier] = {}
+
+    def copy_items(items: Any) -> Any:
+        if isinstance(items, MAPPINGS) and required_keys <= items.keys() <= copiers.keys():
+            return {key: copiers[key](item) for key, item in items.items()}
+        return convert(items)
+
+    for key, item_hint in field_hints(hint).items():
+        copiers[key] = copier(item_hint, enclosing | {hint: copy_items})
+    return copy_items
 
 
 def _record_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
@@ -193,7 +236,7 @@ def _record_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
 
         build(term=record.term if type(record.term) in ready_0 else copy_0(record.term))
     """
-    kind = _class_of(hint)
+    kind = class_of(hint)
     is_struct = issubclass(kind, msgspec.Struct)
     namespace: dict[str, Any] = {
         "kind": kind,
@@ -201,17 +244,17 @@ def _record_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
         "convert": _converter(hint),
         "build": kind if is_struct else lambda **fields: records.build(kind, fields),
     }
-    field_hints = _field_hints(hint)
+    hints = field_hints(hint)
     arguments = ", ".join(
         f"{name}=record.{name} if type(record.{name}) in ready_{index} "
         f"else copy_{index}(record.{name})"
-        for index, name in enumerate(field_hints)
+        for index, name in enumerate(hints)
     )
     fits = "type(record) is kind or stands_for(type(record), kind)"
     source = f"lambda record: build({arguments}) if {fits} else convert(record)"
     copy_record: Copier = eval(source, namespace)
 
-    for index, field_hint in enumerate(field_hints.values()):
+    for index, field_hint in enumerate(hints.values()):
         namespace[f"ready_{index}"] = _ready_types(field_hint)
         namespace[f"copy_{index}"] = copier(field_hint, enclosing | {hint: copy_record})
     return copy_record
@@ -219,7 +262,7 @@ def _record_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
 
 def _ready_types(hint: Any) -> frozenset[object]:
     """Return the types whose values need neither a check nor a copy in a field of this type."""
-    return SCALARS if _is_any(hint) else SCALARS & {_class_of(hint)}
+    return SCALARS if is_any(hint) else SCALARS & {class_of(hint)}
 
 
 def _stands_for(kind: type, declared: Any) -> bool:
@@ -241,14 +284,15 @@ def explain_mismatch(hint: Any, value: Any, where: str) -> str:
         where: The expression for the value, such as the name of its field.
     """
     path = where
+    hint = resolved(hint)
     while misfit := _first_misfit(hint, value):
         suffix, hint, value = misfit
         path += suffix
 
     actual = f"`{_type_name(type(value))}`"
-    if isinstance(value, tuple | list) and _class_of(hint) is tuple:
+    if isinstance(value, tuple | list) and class_of(hint) is tuple:
         actual += f" of length {len(value)}"
-    elif _class_of(hint) in (typing.Literal, type(value)) or isinstance(hint, enum.EnumType):
+    elif class_of(hint) in (typing.Literal, type(value)) or isinstance(hint, enum.EnumType):
         actual = f"`{value!r}`"
     location = "" if path == where else f" at `{path}`"
     return f"Expected `{_type_name(hint)}`, got {actual}{location}"
@@ -265,15 +309,15 @@ def _first_misfit(hint: Any, value: Any) -> tuple[str, Any, Any] | None:
 
 def _typed_parts(hint: Any, value: Any) -> Iterator[tuple[str, Any, Any]]:
     """Yield each part of a value as the suffix that selects it, its declared type, and itself."""
-    kind = _class_of(hint)
-    arguments = typing.get_args(hint)
-    if kind in _UNIONS:
-        yield from (("", member, value) for member in arguments if _class_of(member) is type(value))
-    elif type(value) is kind and (field_hints := _field_hints(hint)):
-        yield from ((f".{name}", field_hints[name], getattr(value, name)) for name in field_hints)
-    elif kind not in _CONTAINERS or not arguments or not isinstance(value, kind):
+    kind = class_of(hint)
+    arguments = arguments_of(hint)
+    if kind in UNIONS:
+        yield from (("", member, value) for member in arguments if class_of(member) is type(value))
+    elif type(value) is kind and (hints := field_hints(hint)):
+        yield from ((f".{name}", hints[name], getattr(value, name)) for name in hints)
+    elif kind not in CONTAINERS or not arguments or not isinstance(value, kind):
         return
-    elif kind is dict:
+    elif kind in MAPPINGS:
         for key, item in value.items():
             yield ".keys()", arguments[0], key
             yield f"[{key!r}]", arguments[1], item
@@ -290,9 +334,9 @@ def _type_name(hint: Any) -> str:
         return "None"
     if hint is ...:
         return "..."
-    kind = _class_of(hint)
+    kind = class_of(hint)
     arguments = typing.get_args(hint)
-    if kind in _UNIONS:
+    if kind in UNIONS:
         return " | ".join(map(_type_name, arguments))
     name = getattr(kind, "__name__", repr(kind))
     return f"{name}[{', '.join(map(_type_name, arguments))}]" if arguments else name
@@ -301,43 +345,11 @@ def _type_name(hint: Any) -> str:
 # --- reading types
 
 
-def _class_of(hint: Any) -> Any:
-    return typing.get_origin(hint) or hint
-
-
-def _is_any(hint: Any) -> bool:
-    return hint is Any or hint is object
-
-
-def _is_bare(hint: Any) -> bool:
-    return _class_of(hint) in _CONTAINERS and not hasattr(hint, "__args__")
-
-
 def _is_undecodable_enum(hint: Any) -> bool:
     if not isinstance(hint, enum.EnumType):
         return False
     members: list[enum.Enum] = list(hint.__members__.values())
     return {type(member.value) for member in members} not in ({int}, {str})
-
-
-def _field_hints(hint: Any) -> dict[str, Any]:
-    """Return the types of a record's fields, or {} for any other type."""
-    kind = _class_of(hint)
-    names = records.field_names(kind) if isinstance(kind, type) else None
-    if not names:
-        return {}
-    hints = typing.get_type_hints(kind, include_extras=True)
-    arguments = dict(zip(getattr(kind, "__parameters__", ()), typing.get_args(hint), strict=False))
-    return {name: _with_arguments(hints.get(name, Any), arguments) for name in names}
-
-
-def _with_arguments(hint: Any, arguments: dict[Any, Any]) -> Any:
-    """Replace the type variables in the type of a generic record's field."""
-    if isinstance(hint, typing.TypeVar):
-        return arguments.get(hint, hint.__bound__ or Any)
-    if typing.get_args(hint) and hint.__parameters__:
-        return hint[tuple(_with_arguments(variable, arguments) for variable in hint.__parameters__)]
-    return hint
 
 
 def _declares_set(hint: Any) -> bool:

@@ -1,4 +1,4 @@
-"""The kinds of dict that keep their class on a disk, and in a message's field of an open type.
+"""The kinds of mapping that keep their class on a disk, and in a message's field of an open type.
 
 The grader's wire and a real disk describe a dict with `kind_of`, and restore it with `build`. A
 kind is a text, so restoring one never runs a program's code. If the dict has a `dataclass_factory`,
@@ -7,17 +7,17 @@ they name that class instead, as they do for its instances.
 
 from __future__ import annotations
 
-from collections import Counter, OrderedDict, defaultdict, deque
-from collections.abc import Callable
+from collections import Counter, OrderedDict, defaultdict
+from collections.abc import Callable, Mapping
 from dataclasses import is_dataclass
 from functools import partial
 from typing import Any, NoReturn
 
+from labkit.engine.data.definition import COLLECTIONS, SCALARS, FrozenDict
+
 # The factories that a `defaultdict` keeps, beside dataclasses. Any other may be a closure over the
 # node's memory.
-_FACTORIES = (
-    bool, int, float, str, bytes, list, tuple, set, frozenset, dict, deque, Counter, OrderedDict,
-)  # fmt: skip
+_FACTORIES = (*SCALARS, *COLLECTIONS, Counter, OrderedDict)
 
 
 def lost_factory() -> NoReturn:
@@ -34,6 +34,7 @@ _KINDS_BY_FACTORY_ID = {id(factory): f"defaultdict({factory.__name__})" for fact
 _KINDS_BY_FACTORY_ID[id(None)] = "defaultdict(None)"
 _BUILDERS: dict[str, Callable[[dict[Any, Any]], dict[Any, Any]]] = {
     "dict": dict,
+    "frozendict": FrozenDict,
     "Counter": Counter,
     "OrderedDict": OrderedDict,
     _LOST_KIND: partial(defaultdict, lost_factory),
@@ -44,7 +45,7 @@ _BUILDERS: dict[str, Callable[[dict[Any, Any]], dict[Any, Any]]] = {
 }
 
 
-def kind_of(mapping: dict[Any, Any]) -> str:
+def kind_of(mapping: Mapping[Any, Any]) -> str:
     """Return the kind of a dict, such as "defaultdict(int)". A subclass has that of its base."""
     if isinstance(mapping, defaultdict):
         return _KINDS_BY_FACTORY_ID.get(id(mapping.default_factory), _LOST_KIND)
@@ -52,7 +53,7 @@ def kind_of(mapping: dict[Any, Any]) -> str:
         return "Counter"
     if isinstance(mapping, OrderedDict):
         return "OrderedDict"
-    return "dict"
+    return "frozendict" if isinstance(mapping, FrozenDict) else "dict"
 
 
 def build(kind: str, items: dict[Any, Any]) -> dict[Any, Any]:
@@ -60,13 +61,13 @@ def build(kind: str, items: dict[Any, Any]) -> dict[Any, Any]:
     return _BUILDERS[kind](items)
 
 
-def dataclass_factory(mapping: dict[Any, Any]) -> type | None:
+def dataclass_factory(mapping: Mapping[Any, Any]) -> type | None:
     """Return the factory of a `defaultdict` if that is a dataclass, and otherwise None."""
     factory = mapping.default_factory if isinstance(mapping, defaultdict) else None
     return factory if isinstance(factory, type) and is_dataclass(factory) else None
 
 
-def like(mapping: dict[Any, Any], items: dict[Any, Any]) -> dict[Any, Any]:
+def like(mapping: Mapping[Any, Any], items: dict[Any, Any]) -> dict[Any, Any]:
     """Return a dict with these items, and with what a copy keeps of another dict's class."""
     if factory := dataclass_factory(mapping):
         return defaultdict(factory, items)

@@ -10,8 +10,10 @@ import dataclasses
 import enum
 import functools
 import inspect
+from contextlib import suppress
 from decimal import Decimal
-from typing import Any
+from types import MemberDescriptorType
+from typing import Any, NamedTuple
 from uuid import UUID
 
 import msgspec
@@ -47,6 +49,7 @@ def member_name(member: enum.Enum) -> str:
     return member.name or str(member.value)
 
 
+@functools.lru_cache(maxsize=1024)
 def field_names(kind: type) -> tuple[str, ...] | None:
     """Return the names of the fields of a record class, or None for any other class."""
     if issubclass(kind, msgspec.Struct):
@@ -75,6 +78,74 @@ def fields_of(value: Any) -> dict[str, Any] | None:
     return {name: getattr(value, name) for name in names}
 
 
+class Storage(NamedTuple):
+    """What the instances of a record class or a collection hold, beside fields and items.
+
+    Attributes:
+        has_dict: Whether they have a `__dict__`.
+        known_names: The names in it that a copy keeps or makes again.
+        slots: The slots that are not fields, with their descriptors.
+        runs_code: Whether `build` runs the program's code, which may change the fields.
+        compares_all_fields: False if a dataclass or an attrs class leaves a field out of `==`.
+        is_simple: Whether every copy is complete, and `==` notices every change.
+    """
+
+    has_dict: bool
+    known_names: frozenset[str]
+    slots: dict[str, Any]
+    runs_code: bool
+    compares_all_fields: bool
+    is_simple: bool
+
+
+@functools.lru_cache(maxsize=1024)
+def storage_of(kind: Any) -> Storage:
+    """Describe a record class or a collection."""
+    members = [(cls, *item) for cls in kind.__mro__ for item in vars(cls).items()]
+    cached_names = [
+        name for _, name, member in members if isinstance(member, functools.cached_property)
+    ]
+    # `Box[int](1)` notes its type in `__orig_class__`.
+    known_names = frozenset({*(field_names(kind) or ()), *cached_names, "__orig_class__"})
+    slots = {
+        name: member
+        for cls, name, member in members
+        if type(member) is MemberDescriptorType and "__slots__" in vars(cls)
+        if name not in known_names
+    }
+    may_have_own_new = issubclass(kind, tuple) and "_fields" not in vars(kind)
+    runs_code = may_have_own_new or _repeatable_post_init(kind) is not None
+    if dataclasses.is_dataclass(kind):
+        compares_all_fields = all(field.compare for field in dataclasses.fields(kind))
+    else:
+        compares_all_fields = all(field.eq for field in getattr(kind, "__attrs_attrs__", ()))
+    return Storage(
+        has_dict=bool(kind.__dictoffset__),
+        known_names=known_names,
+        slots=slots,
+        runs_code=runs_code,
+        compares_all_fields=compares_all_fields,
+        is_simple=compares_all_fields and not (kind.__dictoffset__ or slots or runs_code),
+    )
+
+
+def extra_attributes(value: Any) -> dict[str, Any]:
+    """Return what an object holds beside its fields and items.
+
+    That leaves out the value of a `cached_property`, which a copy computes when it needs it.
+    """
+    kind: Any = type(value)
+    storage = storage_of(kind)
+    attributes = {}
+    if storage.has_dict:
+        stored = vars(value).items()
+        attributes = {name: item for name, item in stored if name not in storage.known_names}
+    for name, slot in storage.slots.items():
+        with suppress(AttributeError):  # The slot is empty.
+            attributes[name] = slot.__get__(value)
+    return attributes
+
+
 def build(kind: type, fields: dict[str, Any]) -> Any:
     """Return a record of a class with exactly these fields.
 
@@ -89,10 +160,10 @@ def build(kind: type, fields: dict[str, Any]) -> Any:
     # The class's `__init__` need not take every field, and the class may be frozen.
     record: Any = object.__new__(kind)
     _set_fields(record, fields)
-    if _can_repeat_post_init(kind):  # type: ignore[arg-type]
+    if post_init := _repeatable_post_init(kind):
         # This restores the attributes that are derived from the fields. But a field that it
         # computes, such as a new id, must keep the value that was stored.
-        record.__post_init__()
+        post_init(record)
         _set_fields(record, fields)
     return record
 
@@ -103,7 +174,9 @@ def _set_fields(record: Any, fields: dict[str, Any]) -> None:
 
 
 @functools.lru_cache
-def _can_repeat_post_init(kind: type) -> bool:
-    """Return whether a class has a `__post_init__` that needs no `InitVar`, which is not stored."""
-    post_init = getattr(kind, "__post_init__", None)
-    return post_init is not None and len(inspect.signature(post_init).parameters) == 1
+def _repeatable_post_init(kind: Any) -> Any:
+    """Return a class's `__post_init__`, unless it needs an `InitVar`, which is not stored."""
+    post_init = getattr(kind, "__post_init__", None) or getattr(kind, "__attrs_post_init__", None)
+    if post_init is not None and len(inspect.signature(post_init).parameters) == 1:
+        return post_init
+    return None

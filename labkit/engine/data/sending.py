@@ -13,7 +13,10 @@ from typing import Any
 
 import msgspec
 
-from labkit.engine.data import declarations, records, values
+from labkit.engine.data import conformance, declarations, values
+from labkit.engine.data.definition import IN_WORDS, SCALARS, SENTINEL_ADVICE, Sentinel
+from labkit.engine.data.hints import parts_of
+from labkit.engine.data.losses import first_loss
 from labkit.engine.data.snapshots import is_same
 from labkit.errors import LabkitError, MessageError
 from labkit.message import MAX_INT, MIN_INT, Message, StandIn, not_a_message
@@ -22,7 +25,6 @@ MAX_MESSAGE_BYTES = 16_000_000  # the largest size of an encoded message
 # A message with a string or bytes longer than this is encoded on sending, to check its size.
 _MAX_UNCHECKED_LENGTH = 65_535
 
-_SCALARS = (int, float, str, bytes, bool, type(None))
 _encode = msgspec.msgpack.Encoder().encode
 _encode_any_data = msgspec.msgpack.Encoder(enc_hook=values.plain).encode
 
@@ -108,12 +110,9 @@ class _FlatnessTests(dict[type, Callable[[Any], bool]]):
             if issubclass(kind, StandIn):  # No code is generated from a submission's field names.
                 _decoders[kind] = None
                 _copiers[kind] = values.copy
-            elif declarations.is_loose(kind):
-                _decoders[kind] = None
-                _copiers[kind] = declarations.copier(kind)
             else:
-                _decoders[kind] = declarations.decoder(kind)
-        except (NameError, TypeError) as error:
+                _prepare_copying(kind)
+        except (NameError, RecursionError, TypeError) as error:
             raise MessageError(
                 f"the declaration of {kind.__name__} cannot be used: {error}"
             ) from error
@@ -126,13 +125,26 @@ is_flat = _FlatnessTests()
 # `is_flat` fills these two. A class with a loose type has a copier, and None as its decoder.
 _decoders: dict[type, Callable[[bytes], Any] | None] = {}
 _copiers: dict[type, declarations.Copier] = {}
+_conformance_tests: dict[type, Callable[[Any], bool] | None] = {}
+
+
+def _prepare_copying(kind: type[Message]) -> None:
+    for part in parts_of(kind):
+        if type(part) is Sentinel:
+            raise TypeError(f"it names the sentinel {part.__name__}, {SENTINEL_ADVICE}")
+    if declarations.is_loose(kind):
+        _decoders[kind] = None
+        _copiers[kind] = declarations.copier(kind)
+    else:
+        _decoders[kind] = declarations.decoder(kind)
+    _conformance_tests[kind] = conformance.compile_test(kind)
 
 
 def _compile_flatness_test(kind: type[Message], hints: dict[str, Any]) -> Callable[[Any], bool]:
     """Generate the flatness test of a message class.
 
     The test runs for every message that is sent, so it is compiled to one expression without loops.
-    For a class with the field `note: str`, that is::
+    For a class with the field `note: bytes`, that is::
 
         lambda message: type(message.note) is type_0 and len(message.note) <= 65535
     """
@@ -166,14 +178,16 @@ def _size_condition(scalar: type, field_source: str) -> str | None:
     """Return code that tests whether `field_source` is small, or None if its type always is."""
     if scalar is int:
         return f"{MIN_INT} <= {field_source} <= {MAX_INT}"
-    if scalar in (str, bytes):
+    if scalar is str:  # Other text may have a lone surrogate, which cannot be encoded.
+        return f"len({field_source}) <= {_MAX_UNCHECKED_LENGTH} and {field_source}.isascii()"
+    if scalar is bytes:
         return f"len({field_source}) <= {_MAX_UNCHECKED_LENGTH}"
     return None
 
 
 def _allowed_scalars(hint: Any) -> tuple[type, ...]:
     """Return the scalar types that a type hint allows, or () if it also allows anything else."""
-    if hint in _SCALARS:
+    if isinstance(hint, type) and hint in SCALARS:
         return (hint,)
     if typing.get_origin(hint) in (typing.Union, types.UnionType):
         alternatives = [_allowed_scalars(member) for member in typing.get_args(hint)]
@@ -195,7 +209,9 @@ def _validated_copy(message: Message) -> Any:
         else:
             encoded = _encode(message)
             copy = decode(encoded)
-        changed_field = None if copy == message else _changed_field(message, copy)
+        conforms = _conformance_tests[kind]
+        is_intact = copy == message and (conforms is None or conforms(message))
+        loss = None if is_intact else _explain_loss(message, copy)
     except Exception as error:
         raise MessageError(_explain_unsendable(message, error)) from None
 
@@ -204,37 +220,28 @@ def _validated_copy(message: Message) -> Any:
             f"{kind.__name__} is too large: {len(encoded):,} bytes, but a message may have at most "
             f"{MAX_MESSAGE_BYTES:,}; send the data in parts"
         )
-    if changed_field is not None:
-        sent = getattr(message, changed_field)
-        received = getattr(copy, changed_field)
-        raise MessageError(
-            f"{kind.__name__}.{changed_field} would arrive changed: sent {sent!r}, received "
-            f"{received!r}. Convert the value to the type that the field declares, or declare the "
-            "type that the value has"
-        )
+    if loss is not None:
+        raise MessageError(loss)
     return copy
 
 
-def _changed_field(sent: Message, received: Message) -> str | None:
-    for field in sent.__struct_fields__:
-        if not _is_unchanged(getattr(sent, field), getattr(received, field)):
-            return field
+def _explain_loss(message: Message, copy: Message) -> str | None:
+    """Say what the copy of a message has lost, if anything. Raise LabkitError unless it is data."""
+    for field in message.__struct_fields__:
+        sent = getattr(message, field)
+        received = getattr(copy, field)
+        values.copy(sent)  # msgspec also encodes some values that are not data.
+        loss = first_loss(sent, received, field)
+        if loss is None:
+            continue
+        name = f"{type(message).__name__}.{field}"
+        if loss.owner is not None:
+            return f"{name} cannot be sent: {loss.explain()}"
+        return (
+            f"{name} would arrive changed: sent {sent!r}, received {received!r}. Convert the value "
+            "to the type that the field declares, or declare the type that the value has"
+        )
     return None
-
-
-def _is_unchanged(sent: Any, received: Any) -> bool:
-    """Like `==`, but also true of a copy of NaN, or of a dataclass that equals only itself."""
-    if sent == received:
-        return True
-    if isinstance(sent, dict) and isinstance(received, dict):
-        return _is_unchanged(list(sent.items()), list(received.items()))
-    if type(sent) is not type(received):
-        return False
-    if (fields := records.fields_of(sent)) is not None:
-        return _is_unchanged(fields, records.fields_of(received))
-    if isinstance(sent, list | tuple):
-        return len(sent) == len(received) and all(map(_is_unchanged, sent, received))
-    return bool(sent != sent)
 
 
 def _explain_unsendable(message: Message, error: Exception) -> str:
@@ -250,8 +257,8 @@ def _explain_unsendable(message: Message, error: Exception) -> str:
         except Exception as cause:
             return (
                 f"{kind.__name__}.{field} cannot be sent: {cause} (the field holds a "
-                f"{type(value).__name__}). Convert the value to Python's own numbers of up to 64 "
-                "bits, strings, lists, tuples, dicts, sets, enums, dataclasses or messages"
+                f"{type(value).__name__}). A message can hold {IN_WORDS}, with integers of up to "
+                "64 bits"
             )
         try:
             declarations.copier(hints[field])(value)

@@ -1,0 +1,125 @@
+"""Finds what the copy of a value has lost. A message and a disk refuse such a value.
+
+`==` does not tell. It ignores an attribute that was added to a dataclass or to a list, and it is
+false for NaN and for an object that equals only itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from labkit.engine.data import records
+from labkit.engine.data.definition import COLLECTIONS, MAPPINGS, SETS, base_of, shape_of
+
+_ABSENT: Any = object()
+
+_Pair = tuple[str, Any, Any]  # the suffix that selects a part, the part, and its copy
+
+
+class Loss(NamedTuple):
+    """A part of a value that its copy does not have.
+
+    Attributes:
+        path: The expression for the part.
+        owner: If the part is an attribute but not a field, the class of the object that has it.
+    """
+
+    path: str
+    owner: type | None = None
+
+    def explain(self) -> str:
+        """Say what is lost, and what to do about it."""
+        if self.owner is None:
+            return (
+                f"{self.path} would be different in a copy. If its class has a `__post_init__`, "
+                "that must be safe to repeat"
+            )
+        name = self.owner.__name__
+        if shape_of(self.owner) == "record":
+            cure = f"Declare it as a field of {name}, or keep it elsewhere"
+        else:
+            cure = "Use a dataclass, with one field for the items and one for this attribute"
+        return f"{self.path} is not a field of {name}, so a copy would lose its value. {cure}"
+
+
+def first_loss(original: Any, copy: Any, path: str) -> Loss | None:
+    """Return the first part of a value that its copy lacks or has changed, if there is one."""
+    return _Comparison().loss(original, copy, path)
+
+
+class _Comparison:
+    def __init__(self) -> None:
+        # The pairs that are equal or being compared, by their ids. An attribute that
+        # `__post_init__` makes may refer back to its object.
+        self._visited: dict[tuple[int, int], tuple[Any, Any]] = {}
+
+    def loss(self, original: Any, copy: Any, path: str) -> Loss | None:
+        ids = (id(original), id(copy))
+        if original is copy or ids in self._visited:
+            return None
+        self._visited[ids] = (original, copy)
+        loss = self._loss_in_contents(original, copy, path)
+        loss = loss or self._loss_in_attributes(original, copy, path)
+        if loss is not None:
+            del self._visited[ids]
+        return loss
+
+    def _loss_in_contents(self, original: Any, copy: Any, path: str) -> Loss | None:
+        if not _have_same_outline(original, copy):
+            return Loss(path)
+        for suffix, part, part_copy in self._pairs(original, copy):
+            if loss := self.loss(part, part_copy, path + suffix):
+                return loss
+        return None
+
+    def _loss_in_attributes(self, original: Any, copy: Any, path: str) -> Loss | None:
+        kind: type = type(original)
+        if shape_of(kind) != "record" and base_of(kind) is None:
+            return None
+        for name, attribute in records.extra_attributes(original).items():
+            if self.loss(attribute, getattr(copy, name, _ABSENT), path):
+                return Loss(f"{path}.{name}", owner=kind)
+        return None
+
+    def _pairs(self, original: Any, copy: Any) -> Iterator[_Pair]:
+        kind: type = type(original)
+        if shape_of(kind) == "record" and type(copy) is kind:
+            for name in records.field_names(kind) or ():
+                yield f".{name}", getattr(original, name), getattr(copy, name)
+        elif isinstance(original, MAPPINGS):
+            for key, key_copy in self._matched(original, copy):
+                yield ".keys()", key, key_copy
+                yield f"[{key!r}]", original[key], copy[key_copy]
+        elif isinstance(original, SETS):
+            for item, item_copy in self._matched(original, copy):
+                yield "{...}", item, item_copy
+        elif base_of(kind) is not None:
+            for index, (item, item_copy) in enumerate(zip(original, copy, strict=True)):
+                yield f"[{index}]", item, item_copy
+
+    def _matched(self, keys: Any, copies: Any) -> Iterator[tuple[Any, Any]]:
+        """Pair each key with its copy, even if the two are not equal."""
+        unmatched = {copy: copy for copy in copies}
+        for key in keys:
+            copy = unmatched.get(key, _ABSENT)
+            if copy is _ABSENT:
+                lossless = (other for other in unmatched if not self.loss(key, other, ""))
+                copy = next(lossless, next(iter(unmatched)))
+            yield key, unmatched.pop(copy)
+
+
+def _have_same_outline(original: Any, copy: Any) -> bool:
+    """Compare two values, but not the values that they hold."""
+    kind: type = type(original)
+    copy_kind: type = type(copy)
+    base = base_of(kind)
+    if base is not None and shape_of(kind) != "enum":
+        copy_base = base_of(copy_kind)
+        if COLLECTIONS[base] == "sequence":  # A list does not equal a tuple.
+            return copy_base is base and len(original) == len(copy)
+        return COLLECTIONS.get(copy_base) == COLLECTIONS[base] and len(original) == len(copy)
+    # An object that is not data, such as a lock, gets here only if `__post_init__` has made it.
+    if shape_of(kind) in ("record", None):
+        return copy_kind is kind
+    return bool(original == copy or (original != original and copy != copy))
