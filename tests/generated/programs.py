@@ -158,7 +158,7 @@ _receivers = _code(
 )
 _wrong_receivers = _code("'n9'", "None", "2", "list(self.peers)", "self.peers", "self", "Notice()")
 _scalars = _code("self.count", "self.now", "time.time()", "str(uuid.uuid4())", "np.float64(1)")
-_values = _scalars | values.data
+_values = _scalars | values.data.map(lambda case: case.value)
 _messages = _code("Request()", "Notice()", "Deferred()", "Request({value})", value=_scalars)
 _keys = _code("'key'", "self.count", "(self.id, 1)")
 

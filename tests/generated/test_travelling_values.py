@@ -1,92 +1,107 @@
-"""A value is treated alike in a notebook, by the referee, in a trace's file and on a real disk."""
+"""A value is treated alike in a `Cluster`, under the referee, and over TCP with a real disk."""
 
 import sys
+import tempfile
 import types
+import typing
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import partial
+from itertools import batched
 from pathlib import Path
 from typing import Any
 
 import msgspec
 import pytest
-from hypothesis import HealthCheck, Phase, assume, example, given, settings
+from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from labkit import Cluster, Trace
+from labkit import Cluster, LabkitError, Message, Trace
+from labkit.engine.data import definition, records
 from labkit.engine.data.sending import by_value
 from labkit.engine.data.values import copy, plain
 from labkit.explore.scenarios.requests import request
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import Sandbox
-from labkit.transport import storage_codec
-from tests.generated.values import PRELUDE, data, values
+from labkit.transport import TcpCluster
+from labkit.transport.files import FileStore
+from tests.generated import values
+from tests.generated.values import PRELUDE, Case
 from tests.harness.audit import in_audit
 
 # Starting a sandbox costs more than trying a value, so each program tries many.
-VALUES_PER_PROGRAM = 20
+CASES_PER_PROGRAM = 25
 
-# n1 takes each of `VALUES` to every place, and both nodes keep what they observe in `seen`.
+# Every entry of the generator's tables, so that none depends on being drawn.
+EACH_KIND_OF_DATA = [
+    *values.KEYS,
+    *values.OTHER_DATA,
+    *(
+        holder.holding(inner)
+        for holder in values.HOLDERS + values.HOLDERS_OF_KEYS
+        for inner in (Case("int", "1"), Case("Any", "(Level.LOW, frozendict(a=1))"))
+    ),
+]
+EACH_KIND = [*EACH_KIND_OF_DATA, *values.NON_DATA, *values.BORDERLINE]
+
+# n1 takes each of `CASES` to every place. Both nodes note what they observe.
 COURIER = """
 import contextlib
 from labkit import LabkitError, Node, Signed, on
 
-def common_type(items):
-    types = {exact_type(item) for item in items}
-    return types.pop() if len(types) == 1 else typing.Any
-
-def exact_type(value):
-    kind = type(value)
-    if kind in (list, set, frozenset):
-        return kind[common_type(value)]
-    if kind is tuple:
-        return tuple[tuple(map(exact_type, value))]
-    if isinstance(value, dict):
-        return dict[common_type(value), common_type(value.values())]
-    if kind in (Box, Frozen, Entry):
-        return kind[exact_type(value.item)]
-    return kind
-
 class Untyped(Signed):
-    item: typing.Any
+    item: Any
 
 TYPED = [
-    msgspec.defstruct(f"Typed{index}", [("item", exact_type(value))], bases=(Signed,))
-    for index, value in enumerate(VALUES)
+    msgspec.defstruct(f"Typed{index}", [("item", hint)], bases=(Signed,))
+    for index, (hint, _) in enumerate(CASES)
 ]
 
 class Courier(Node):
     async def start(self):
-        self.seen = [describe(item) for item in self.disk.items()]
-        if self.id != "n1" or self.disk:
-            return
-        for index, value in enumerate(VALUES):
-            self.value = value
+        self._seen = []
+        self._is_done = False
+        for item in self.disk.items():
+            self.observe(describe(item))
+        if self.id == "n1" and not self.disk:
+            for index, (_, value) in enumerate(CASES):
+                await self.carry(index, value)
+        self._is_done = True
+
+    async def carry(self, index, value):
+        self.value = value
+        await self.sleep(0)
+        with self.noting_refusal():
+            self.disk[f"value {index}"] = value
+            assert contents(self.disk[f"value {index}"]) == contents(value), index
+            self.disk[f"message {index}"] = TYPED[index](value)
+        with self.noting_refusal():
+            self.disk[value] = "first"
+            self.disk[value] = "second"
+        for kind in (TYPED[index], Untyped):
             with self.noting_refusal():
-                self.disk[f"value {index}"] = value
-                self.disk[f"message {index}"] = TYPED[index](value)
-            with self.noting_refusal():
-                self.disk[value] = "first"
-                self.disk[value] = "second"
-            for kind in (TYPED[index], Untyped):
-                with self.noting_refusal():
-                    reply = await self.call("n2", self.sign(kind(value)), timeout=1.0)
-                    assert self.verify(reply)
-                    self.seen.append(describe(reply))
+                reply = await self.call("n2", self.sign(kind(value)), timeout=30.0)
+                assert self.verify(reply)
+                assert contents(reply.item) == contents(value), index
+                self.observe(describe(reply))
 
     @on(Untyped, *TYPED)
     def echo(self, msg, sender):
         assert self.verify(msg)
-        self.seen.append(describe(msg))
+        self.observe(describe(msg))
         return msg
+
+    def observe(self, text):
+        self._seen.append(text)
+        self.note(text)
 
     @contextlib.contextmanager
     def noting_refusal(self):
         try:
             yield
         except LabkitError as error:
-            self.seen.append(type(error).__name__)
+            self.observe(type(error).__name__)
 """
 
 
@@ -108,69 +123,155 @@ def run_couriers(build: Callable[..., Cluster], **options: Any) -> Cluster:
     return cluster
 
 
+def run_couriers_over_tcp(courier: Any, folder: Path) -> Trace:
+    with TcpCluster(courier, size=2, seed=1) as cluster:
+        machine = cluster.network.machines["n1"]
+        with closing(FileStore(folder, "n1")) as machine.store:
+            assert cluster.run(until=lambda _: getattr(cluster.nodes["n1"], "_is_done", False))
+            cluster.crash("n1")
+        with closing(FileStore(folder, "n1")) as machine.store:
+            cluster.restart("n1")
+            assert cluster.run(until=lambda _: getattr(cluster.nodes["n1"], "_is_done", False))
+    return cluster.trace
+
+
 def assert_same_trace(first: Trace, second: Trace) -> None:
     for first_event, second_event in zip(first, second, strict=True):
         assert plain(first_event) == plain(second_event)
     assert first.digest() == second.digest()
 
 
-@pytest.mark.parametrize("programs", [20, in_audit(300)])
-def test_a_value_is_treated_alike_everywhere(programs: int, sandbox: Sandbox, tmp_path: Path):
+def assert_same_values(first: Trace, second: Trace) -> None:
+    kinds = ("send", "state", "disk", "note", "drop")
+    for event, other in zip(first.select(*kinds), second.select(*kinds), strict=True):
+        assert (event.kind, event.node, plain(event.data)) == (
+            other.kind,
+            other.node,
+            plain(other.data),
+        )
+
+
+def assert_treated_alike(cases: list[Case], sandbox: Sandbox, tmp_path: Path) -> None:
+    folder = Path(tempfile.mkdtemp(dir=tmp_path))
+    pairs = ", ".join(f"({case.hint}, {case.value})" for case in cases)
+    source = f"{PRELUDE}\nCASES = [{pairs}]\n{COURIER}"
+    with notebook(source) as names:
+        simulated = run_couriers(partial(Cluster, names["Courier"]))
+        untraced = run_couriers(partial(Cluster, names["Courier"]), trace=False)
+        over_tcp = run_couriers_over_tcp(names["Courier"], folder / "disk")
+    with Child([("cell", source)], ["Courier"], sandbox) as child:
+        refereed = run_couriers(builder(child)).trace
+
+    assert not list(simulated.trace.select("error"))
+    for id in ("n1", "n2"):
+        assert untraced.nodes[id]._seen == simulated.nodes[id]._seen
+    assert_same_trace(refereed, simulated.trace)
+    assert_same_values(over_tcp, simulated.trace)
+    for trace in (simulated.trace, refereed, over_tcp):
+        trace.save(folder / "trace.jsonl")
+        assert_same_trace(Trace.open(folder / "trace.jsonl"), trace)
+
+
+@pytest.mark.parametrize("programs", [6, in_audit(300)])
+def test_generated_values_are_treated_alike(programs: int, sandbox: Sandbox, tmp_path: Path):
     # Shrinking would take minutes, and the first event that differs shows the value anyway.
     @settings(
         max_examples=programs,
         derandomize=True,
-        phases=[Phase.explicit, Phase.generate],
+        phases=[Phase.generate],
         suppress_health_check=list(HealthCheck),
     )
-    @given(st.lists(values, min_size=VALUES_PER_PROGRAM, max_size=VALUES_PER_PROGRAM, unique=True))
-    @example(["Used.YES", "Mode.IDLE", "{Phase.PREPARE: 1}", "{7, 15, 23}", "[1, 2]"])
-    @example(["Level.LOW", "1", "Job(1, [2])", "Job(1, [3])", "Level.LOW"])  # equal keys
-    @example(["[Access(bits) for bits in range(1024)]", "Role.LEADER", "Lock.Role.LEADER"])
-    @example(["{Entry((1, 2))}", "{Frozen(1): 1, 2: 3}", "{Waiter(1), Waiter(1)}"])
-    @example(["collections.defaultdict(Box)", "Mode.BOTTOM", "collections.Counter('aab')"])
-    def compare(expressions: list[str]) -> None:
-        source = f"{PRELUDE}\nVALUES = [{', '.join(expressions)}]\n{COURIER}"
-        with notebook(source) as names:
-            in_notebook = run_couriers(partial(Cluster, names["Courier"]))
-            untraced = run_couriers(partial(Cluster, names["Courier"]), trace=False)
-        assert not list(in_notebook.trace.select("error"))
-        for id in ("n1", "n2"):
-            assert untraced.nodes[id].seen == in_notebook.nodes[id].seen
-
-        with Child([("cell", source)], ["Courier"], sandbox) as child:
-            assert_same_trace(run_couriers(builder(child)).trace, in_notebook.trace)
-
-        in_notebook.trace.save(tmp_path / "trace.jsonl")
-        assert_same_trace(Trace.open(tmp_path / "trace.jsonl"), in_notebook.trace)
+    @given(
+        st.lists(
+            values.cases(), min_size=CASES_PER_PROGRAM, max_size=CASES_PER_PROGRAM, unique=True
+        )
+    )
+    def compare(cases: list[Case]) -> None:
+        assert_treated_alike(cases, sandbox, tmp_path)
 
     compare()
 
 
-@pytest.mark.usefixtures("slow")
-@settings(derandomize=True)
-@given(data)
-def test_simulated_and_real_disks_return_the_data_that_was_stored(expression: str):
-    # A real disk finds a class by its name.
-    with notebook(f"{PRELUDE}\nglobals()['a stage'] = Stage") as names:
-        value = eval(expression, names)
-        stored = copy(value)
-        encoded = msgspec.msgpack.encode(storage_codec.pack(stored))
-        from_file = copy(storage_codec.unpack(msgspec.msgpack.decode(encoded)))
-    assert plain(stored) == plain(value)
-    assert stored == value or "Waiter" in expression  # A waiter equals only itself.
-    assert names["describe"](from_file) == names["describe"](stored)
+def test_each_kind_of_value_is_treated_alike(sandbox: Sandbox, tmp_path: Path):
+    # The referee allows a program only so many classes.
+    for cases in batched(EACH_KIND, 100, strict=False):
+        assert_treated_alike(list(cases), sandbox, tmp_path)
 
 
-@pytest.mark.usefixtures("slow")
-@settings(derandomize=True)
-@given(data)
-def test_an_untyped_field_delivers_what_a_disk_would_return(expression: str):
-    # A message has no larger integers, and a set of waiters does not equal its copy.
-    assume(not any(part in expression for part in (str(2**64), str(2**100), "Waiter")))
+def test_equal_keys_and_many_flags_are_treated_alike(sandbox: Sandbox, tmp_path: Path):
+    expressions = ["Level.LOW", "1", "Job(1, [2])", "Job(1, [3])", "Level.LOW"]
+    expressions.append("[Access(bits) for bits in range(1024)]")
+    assert_treated_alike([Case("Any", value) for value in expressions], sandbox, tmp_path)
+
+
+def descendants(kind: type) -> set[type]:
+    children = set(kind.__subclasses__())
+    return children.union(*map(descendants, children))
+
+
+def test_the_generator_has_every_type_that_a_message_accepts():
     with notebook(PRELUDE) as names:
-        message = eval(f"Entry({expression})", names)
-        assert names["describe"](by_value(message)) == names["describe"](copy(message))
+        classes = {type(eval(case.value, names)) for case in EACH_KIND_OF_DATA}
+        declared = set()
+        for case in EACH_KIND:
+            with suppress(TypeError):  # msgspec does not know every type that labkit does.
+                declared.add(type(msgspec.inspect.type_info(eval(case.hint, names))))
+
+    assert classes >= {*definition.SCALARS, *definition.COLLECTIONS, *records.TEXT_TYPES}
+    assert set(map(definition.shape_of, classes)) == set(typing.get_args(definition.Shape))
+    known_to_msgspec = {
+        kind for kind in descendants(msgspec.inspect.Type) if not kind.__subclasses__()
+    }
+    # `Metadata` only wraps a type that has a description for a JSON schema.
+    assert known_to_msgspec - declared <= {msgspec.inspect.Metadata}
+
+
+def message_of(hint: str, value: Any, names: dict[str, Any]) -> Any:
+    return msgspec.defstruct("Carrier", [("item", eval(hint, names))], bases=(Message,))(value)
+
+
+def assert_accepted(case: Case, names: dict[str, Any]) -> None:
+    value = eval(case.value, names)
+    stored = copy(value)
+    typed = by_value(message_of(case.hint, value, names)).item
+    untyped = by_value(message_of("Any", value, names)).item
+    contents = names["contents"]
+    assert contents(stored) == contents(typed) == contents(value)
+    assert plain(stored) == plain(value)
+    assert names["describe"](untyped) == names["describe"](stored)
+
+
+def assert_refused(case: Case, names: dict[str, Any]) -> None:
+    value = eval(case.value, names)
+    with pytest.raises(LabkitError):
+        copy(value)
+        pytest.fail(f"a disk has accepted {case.value}")
+    for hint in (case.hint, "Any"):
+        with pytest.raises(LabkitError):
+            by_value(message_of(hint, value, names))
+            pytest.fail(f"a field of type {hint} has accepted {case.value}")
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("examples", [150, in_audit(5_000)])
+@pytest.mark.parametrize(
+    ("check", "listed", "generated"),
+    [
+        pytest.param(assert_accepted, EACH_KIND_OF_DATA, values.data, id="data"),
+        pytest.param(assert_refused, values.NON_DATA, values.non_data, id="non-data"),
+    ],
+)
+def test_exactly_data_is_accepted(check, listed, generated, examples):
+    with notebook(PRELUDE) as names:
+        for case in listed:
+            check(case, names)
+
+        @settings(max_examples=examples, derandomize=True)
+        @given(generated)
+        def check_generated(case: Case) -> None:
+            check(case, names)
+
+        check_generated()
 
 
 def test_a_lone_surrogate_reaches_the_referee_as_a_question_mark(sandbox: Sandbox):

@@ -1,7 +1,7 @@
 """What an earlier labkit has stored opens whole, and what cannot be read is reported and kept.
 
-Commit 8fe972bee wrote the samples, except for `course.fingerprint` and the `PassedStep` with a
-version, which are newer formats. Never change a sample: add one, and migrate the old format.
+Commit 8fe972bee wrote the samples, except for `course.fingerprint`, `disk-frozendict` and the
+`PassedStep` with a version, which are newer. Never change a sample: add one, and migrate.
 """
 
 import importlib
@@ -12,6 +12,8 @@ import shutil
 import subprocess
 import sys
 import zipfile
+from builtins import frozendict
+from collections import defaultdict
 from pathlib import Path
 
 import msgspec
@@ -129,6 +131,21 @@ def test_a_disk_opens_whole(tmp_path: Path) -> None:
     store = FileStore(shutil.copytree(SAMPLES / "disk", tmp_path / "disk"), "n1")
     store.close()
     assert store.durable == {"term": 3, "log": [(1, "a")], "peers": {"n2"}, "raw": b"\xff"}
+
+
+@pytest.mark.skipif(os.name != "posix", reason="a disk in a directory needs POSIX")
+def test_a_disk_with_frozendicts_opens_whole(tmp_path: Path) -> None:
+    from labkit.transport.files import FileStore
+
+    store = FileStore(shutil.copytree(SAMPLES / "disk-frozendict", tmp_path / "disk"), "n1")
+    store.close()
+    assert repr(store.durable) == repr(
+        {
+            "clock": frozendict(n1=1, n2=[2]),
+            frozendict(n1=1): {frozendict(n2=2)},
+            "clocks": defaultdict(frozendict),
+        }
+    )
 
 
 def test_marks_open_with_the_seeds_of_their_key() -> None:

@@ -154,6 +154,7 @@ def test_a_message_is_immutable():
         (Loose(pair=("one", 2)), "Loose.pair does not match its declared type"),
         (Loose(inner=Free()), "Loose.inner does not match its declared type"),
         (Loose(inner=Loose(log=1)), "Loose.inner does not match its declared type"),
+        (Flat(text=chr(0xD800)), "Flat.text cannot be sent"),
         (Flat(n="one"), "Flat.n does not match its declared type"),
         (Flat(n=True), "Flat.n does not match its declared type"),
         (Append(entries=[1]), "Append.entries does not match its declared type"),

@@ -1,15 +1,21 @@
 """A disk stores whatever a message can carry."""
 
+import asyncio
 import dataclasses
+import functools
 import random
+from builtins import frozendict, sentinel
 from datetime import UTC, datetime
+from typing import Any
 from uuid import UUID
 
+import msgspec
 import pytest
 
-from labkit import Cluster, LabkitError, Node
+from labkit import Cluster, LabkitError, Message, Node
 from labkit.engine.data import values as plain_data
-from labkit.engine.network.corruption import alter
+from labkit.engine.data.sending import by_value
+from labkit.engine.network.corruption import alter, mix
 
 
 @dataclasses.dataclass(frozen=True)
@@ -87,3 +93,103 @@ def test_a_dataclass_with_an_init_var_can_be_stored():
             self.total += extra
 
     assert plain_data.copy(Sum(1, 2)).total == 3
+
+
+@dataclasses.dataclass
+class Leaf:
+    number: int
+    _notes: list[str] = dataclasses.field(default_factory=list, compare=False)
+
+
+@dataclasses.dataclass
+class Branch:
+    leaves: list[Leaf]
+
+    def __post_init__(self):
+        self.lock = asyncio.Lock()
+        self.acks = set()
+        for leaf in self.leaves:
+            leaf.branch = self
+
+
+class Parcel(Message):
+    branch: Branch | None = None
+    accounts: list[Account] = []
+
+
+@pytest.mark.parametrize("copy", [plain_data.copy, by_value])
+def test_attributes_that_a_copy_makes_again_are_not_refused(copy):
+    received = copy(Parcel(Branch([Leaf(1)])))
+    assert received.branch.leaves[0].branch is received.branch
+
+
+@pytest.mark.parametrize("copy", [plain_data.copy, by_value])
+def test_an_attrs_class_is_refused_only_for_an_attribute_that_a_copy_lacks(copy):
+    attrs = pytest.importorskip("attrs")
+
+    @attrs.define
+    class Doubled:
+        number: int
+
+        @functools.cached_property
+        def double(self):
+            return 2 * self.number
+
+    @attrs.define(slots=False)
+    class Labelled:
+        number: int
+
+        def __attrs_post_init__(self):
+            self.label = str(self.number)
+
+    class Both(Message):
+        doubled: Doubled
+        labelled: Labelled
+
+    sent = Both(Doubled(2), Labelled(3))
+    assert sent.doubled.double == 4
+    received = copy(sent)
+    assert (received.doubled.double, received.labelled.label) == (4, "3")
+    sent.labelled.acks = {"n1"}
+    with pytest.raises(LabkitError, match=r"labelled\.acks is not a field of Labelled"):
+        copy(sent)
+
+
+@pytest.mark.parametrize("copy", [plain_data.copy, by_value])
+def test_an_attribute_that_has_changed_since_post_init_is_refused(copy):
+    branch = Branch([])
+    branch.acks.add("n1")
+    with pytest.raises(LabkitError, match=r"branch\.acks is not a field of Branch, .* Declare it"):
+        copy(Parcel(branch))
+
+
+def test_an_attribute_is_refused_although_its_message_was_stored_before():
+    log = [Parcel(accounts=[Account("ada")])]
+    plain_data.plain(log)
+    plain_data.copy(log)
+    log[0].accounts[0].acks = {"n1"}
+    with pytest.raises(LabkitError, match=r"log\[0\]\.accounts\[0\]\.acks is not a field"):
+        plain_data.copy(log, "log")
+
+
+def test_a_field_that_is_not_compared_is_stored_with_its_latest_value():
+    log = [Parcel(Branch([Leaf(1)]))]
+    plain_data.plain(log)
+    log[0].branch.leaves[0]._notes.append("new")
+    assert plain_data.copy(log)[0].branch.leaves[0]._notes == ["new"]
+
+
+def test_a_sentinel_is_refused_with_its_name_and_an_alternative():
+    nothing = sentinel("NOTHING")
+    words = "the sentinel NOTHING, .* Use None or a member of an enum"
+    with pytest.raises(LabkitError, match=rf"the value\[0\] is {words}"):
+        plain_data.copy([nothing])
+    for hint in (Any, int, int | nothing):
+        with pytest.raises(LabkitError, match=words):
+            by_value(msgspec.defstruct("Got", [("value", hint)], bases=(Message,))(nothing))
+
+
+def test_bit_rot_and_torn_writes_reach_into_a_frozendict():
+    assert repr(alter(frozendict(n1=True), random.Random(1))) == "frozendict({'n1': False})"
+    torn = {mix(frozendict(a=0, b=0), frozendict(a=1, b=1), random.Random(n)) for n in range(9)}
+    assert frozendict(a=1, b=0) in torn
