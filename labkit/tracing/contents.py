@@ -9,9 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from enum import Enum
-from functools import lru_cache
 from itertools import chain
 from types import FunctionType, MemberDescriptorType, SimpleNamespace
 from typing import Any, Literal
@@ -26,6 +25,7 @@ from labkit.engine.data.definition import (
     SETS,
     Sentinel,
 )
+from labkit.engine.data.records import cached_by_class
 from labkit.message import Message
 from labkit.node import Node
 
@@ -57,11 +57,6 @@ class _QueueBase:
 _SHAPES_BY_BASE: dict[type, Any] = {**COLLECTIONS, _QueueBase: "sequence"}
 
 
-def _cached_by_class[Result](function: Callable[[type], Result]) -> Callable[[type], Result]:
-    # The bound lets go of the classes of cells that have been run again.
-    return lru_cache(maxsize=1024)(function)
-
-
 class KeyProxy:
     """Stands in for a key whose hash or equality the program defines."""
 
@@ -89,7 +84,7 @@ def _identity_of(key: Any) -> Any:
     return (KeyProxy, id(key))
 
 
-@_cached_by_class
+@cached_by_class
 def base_of(kind: type) -> Any:
     """Return the built-in container class from which a class derives, or None."""
     if kind in (asyncio.Queue, asyncio.LifoQueue, asyncio.PriorityQueue):
@@ -97,7 +92,7 @@ def base_of(kind: type) -> Any:
     return next((base for base in _SHAPES_BY_BASE if issubclass(kind, base)), None)
 
 
-@_cached_by_class
+@cached_by_class
 def shape_of(kind: type) -> Shape | None:
     """Return how the values of a class hold other values, or None if they are not looked into."""
     if base := base_of(kind):
@@ -112,7 +107,7 @@ def shape_of(kind: type) -> Shape | None:
     return "object"
 
 
-@_cached_by_class
+@cached_by_class
 def _is_frozen(kind: type) -> bool:
     if issubclass(kind, msgspec.Struct):
         return kind.__struct_config__.frozen
@@ -129,7 +124,7 @@ def is_mutable(value: Any) -> bool:
     return not _is_frozen(kind) or any(map(is_mutable, items_of(value).values()))
 
 
-@_cached_by_class
+@cached_by_class
 def _slots(kind: type) -> dict[str, MemberDescriptorType]:
     if issubclass(kind, Node):  # A node's slots belong to the engine.
         return {}

@@ -19,7 +19,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import cache, lru_cache, partial
+from functools import lru_cache, partial
 from typing import Any, Union
 
 import msgspec
@@ -27,6 +27,7 @@ import msgspec
 from labkit.engine.data.definition import SETS
 from labkit.engine.data.hints import class_of, parts_of
 from labkit.engine.data.part_messages import kind_for
+from labkit.engine.data.records import cached_by_class
 from labkit.engine.data.sending import another, as_declared, survives_encoding
 from labkit.engine.runtime.process import Process
 from labkit.errors import LabkitError
@@ -286,8 +287,8 @@ def _module_and_name(kind: type) -> tuple[str, str]:
     return kind.__module__, kind.__qualname__
 
 
-@cache
-def _declares_set(kind: type[Message]) -> bool:
+@cached_by_class
+def _declares_set(kind: type) -> bool:
     return any(class_of(part) in SETS for part in parts_of(kind))
 
 

@@ -61,11 +61,15 @@ class Group(set): ...
 class Queue(collections.deque): ...
 class Clock(frozendict): ...
 
+class Bag(list):
+    def __eq__(self, other):
+        return type(other) is Bag and sorted(self) == sorted(other)
+
 class Slotted(list):
     __slots__ = ("acks",)
 
-def marked(value):
-    value.acks = {"n1"}
+def marked(value, acks=frozenset({"n1"})):
+    value.acks = acks
     return value
 
 class Ballot(typing.NamedTuple):
@@ -267,13 +271,13 @@ NON_DATA = [
     Case("int", "marked(Count(1))"),
     Case("uuid.UUID", "Ticket(int=5)"),
     Case("dict[str, int]", "{marked(Name('n1')): 1}"),
-    *_cases("list[int]", "marked(Items([1]))", "marked(Slotted([1]))"),
+    *_cases("list[int]", "marked(Items([1]))", "marked(Slotted([1]))", "Bag([1])"),
     *_cases("dict[int, int]", "marked(Table({1: 2}))", "marked(collections.Counter([1]))"),
     Case("frozendict[int, int]", "marked(Clock({1: 2}))"),
     Case("tuple[int]", "marked(Row([1]))"),
     Case("set[int]", "marked(Group([1]))"),
     Case("Any", "marked(Queue([1]))"),
-    *_cases("Plain[int]", "marked(Plain(1))"),
+    *_cases("Plain[int]", "marked(Plain(1))", "marked(Plain(1), object())"),
     Case("Derived[int]", "marked(Derived(1))"),
     Case("Open", "marked(Open(1))"),
     Case("Growing", "Growing([1])"),

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import builtins
 import enum
-import functools
 from collections import deque
 from typing import Any, Literal, NoReturn
 
@@ -33,7 +32,7 @@ Sentinel = _built_in("sentinel")
 # A "text" has a standard text form, as a date has. A "record" has named fields. See `records`.
 Shape = Literal["scalar", "text", "enum", "record", "mapping", "sequence", "set", "bytearray"]
 
-SCALARS = frozenset({int, float, str, bool, bytes, type(None)})
+SCALARS: frozenset[type] = frozenset({int, float, str, bool, bytes, type(None)})
 MAPPINGS = (dict, FrozenDict)
 SEQUENCES = (list, tuple, deque)
 SETS = (set, frozenset)
@@ -55,13 +54,13 @@ SENTINEL_ADVICE = (
 )
 
 
-@functools.lru_cache(maxsize=1024)
+@records.cached_by_class
 def base_of(kind: type) -> Any:
     """Return the class in `COLLECTIONS` from which a class derives, or None."""
     return next((base for base in COLLECTIONS if issubclass(kind, base)), None)
 
 
-@functools.lru_cache(maxsize=1024)
+@records.cached_by_class
 def shape_of(kind: type) -> Shape | None:
     """Return the shape of a class's values, or None if they are not data."""
     if kind in SCALARS:

@@ -7,10 +7,11 @@ false for NaN and for an object that equals only itself.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from operator import eq
 from typing import Any, NamedTuple
 
 from labkit.engine.data import records
-from labkit.engine.data.definition import COLLECTIONS, MAPPINGS, SETS, base_of, shape_of
+from labkit.engine.data.definition import COLLECTIONS, MAPPINGS, SETS, Sentinel, base_of, shape_of
 
 _ABSENT: Any = object()
 
@@ -78,7 +79,8 @@ class _Comparison:
         if shape_of(kind) != "record" and base_of(kind) is None:
             return None
         for name, attribute in records.extra_attributes(original).items():
-            if self.loss(attribute, getattr(copy, name, _ABSENT), path):
+            remade = getattr(copy, name, _ABSENT)
+            if remade is _ABSENT or self.loss(attribute, remade, path):
                 return Loss(f"{path}.{name}", owner=kind)
         return None
 
@@ -109,17 +111,28 @@ class _Comparison:
             yield key, unmatched.pop(copy)
 
 
+def _is_made_alike(original: Any, copy: Any) -> bool:
+    """Compare two objects of a class that is not data, which a `__post_init__` has made."""
+    kind: Any = type(original)
+    if kind is not Sentinel and (kind.__eq__ is object.__eq__ or callable(original)):
+        return True  # A new lock or a new bound method stands for the old one.
+    return (original == copy) is not False  # An array returns an array.
+
+
 def _have_same_outline(original: Any, copy: Any) -> bool:
     """Compare two values, but not the values that they hold."""
     kind: type = type(original)
     copy_kind: type = type(copy)
     base = base_of(kind)
     if base is not None and shape_of(kind) != "enum":
+        if copy_kind is not kind and records.has_own_equality(kind) and not eq(original, copy):
+            return False
         copy_base = base_of(copy_kind)
         if COLLECTIONS[base] == "sequence":  # A list does not equal a tuple.
             return copy_base is base and len(original) == len(copy)
         return COLLECTIONS.get(copy_base) == COLLECTIONS[base] and len(original) == len(copy)
-    # An object that is not data, such as a lock, gets here only if `__post_init__` has made it.
-    if shape_of(kind) in ("record", None):
+    if shape_of(kind) == "record":
         return copy_kind is kind
+    if shape_of(kind) is None:
+        return copy_kind is kind and _is_made_alike(original, copy)
     return bool(original == copy or (original != original and copy != copy))

@@ -17,7 +17,7 @@ from labkit.engine.data.definition import COLLECTIONS, SCALARS, FrozenDict
 
 # The factories that a `defaultdict` keeps, beside dataclasses. Any other may be a closure over the
 # node's memory.
-_FACTORIES = (*SCALARS, *COLLECTIONS, Counter, OrderedDict)
+_FACTORIES: tuple[type, ...] = (*SCALARS, *COLLECTIONS, Counter, OrderedDict)
 
 
 def lost_factory() -> NoReturn:

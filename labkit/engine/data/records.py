@@ -10,9 +10,10 @@ import dataclasses
 import enum
 import functools
 import inspect
+from collections.abc import Callable
 from contextlib import suppress
 from decimal import Decimal
-from types import MemberDescriptorType
+from types import FunctionType, MemberDescriptorType
 from typing import Any, NamedTuple
 from uuid import UUID
 
@@ -22,6 +23,12 @@ from labkit.engine.data.datetime_classes import real_class
 
 TEXT_TYPES = frozenset({*map(real_class, ("datetime", "date", "time", "timedelta")), UUID, Decimal})
 TEXT_TYPES_BY_NAME = {kind.__name__: kind for kind in TEXT_TYPES}
+
+
+def cached_by_class[Result](function: Callable[[type], Result]) -> Callable[[type], Result]:
+    """Remember what a function returns for each class."""
+    # The bound lets go of the classes of cells that have been run again.
+    return functools.lru_cache(maxsize=1024)(function)
 
 
 def to_text(value: Any) -> str:
@@ -49,7 +56,7 @@ def member_name(member: enum.Enum) -> str:
     return member.name or str(member.value)
 
 
-@functools.lru_cache(maxsize=1024)
+@cached_by_class
 def field_names(kind: type) -> tuple[str, ...] | None:
     """Return the names of the fields of a record class, or None for any other class."""
     if issubclass(kind, msgspec.Struct):
@@ -85,7 +92,7 @@ class Storage(NamedTuple):
         has_dict: Whether they have a `__dict__`.
         known_names: The names in it that a copy keeps or makes again.
         slots: The slots that are not fields, with their descriptors.
-        runs_code: Whether `build` runs the program's code, which may change the fields.
+        runs_code: Whether the program's code helps to build a copy, or to compare a collection.
         compares_all_fields: False if a dataclass or an attrs class leaves a field out of `==`.
         is_simple: Whether every copy is complete, and `==` notices every change.
     """
@@ -98,7 +105,7 @@ class Storage(NamedTuple):
     is_simple: bool
 
 
-@functools.lru_cache(maxsize=1024)
+@cached_by_class
 def storage_of(kind: Any) -> Storage:
     """Describe a record class or a collection."""
     members = [(cls, *item) for cls in kind.__mro__ for item in vars(cls).items()]
@@ -114,7 +121,9 @@ def storage_of(kind: Any) -> Storage:
         if name not in known_names
     }
     may_have_own_new = issubclass(kind, tuple) and "_fields" not in vars(kind)
-    runs_code = may_have_own_new or _repeatable_post_init(kind) is not None
+    runs_code = (
+        may_have_own_new or has_own_equality(kind) or _repeatable_post_init(kind) is not None
+    )
     if dataclasses.is_dataclass(kind):
         compares_all_fields = all(field.compare for field in dataclasses.fields(kind))
     else:
@@ -129,13 +138,17 @@ def storage_of(kind: Any) -> Storage:
     )
 
 
+def has_own_equality(kind: Any) -> bool:
+    """Return whether a class that is not a record defines `==` in Python."""
+    return field_names(kind) is None and type(kind.__eq__) is FunctionType
+
+
 def extra_attributes(value: Any) -> dict[str, Any]:
     """Return what an object holds beside its fields and items.
 
     That leaves out the value of a `cached_property`, which a copy computes when it needs it.
     """
-    kind: Any = type(value)
-    storage = storage_of(kind)
+    storage = storage_of(type(value))
     attributes = {}
     if storage.has_dict:
         stored = vars(value).items()
@@ -173,7 +186,7 @@ def _set_fields(record: Any, fields: dict[str, Any]) -> None:
         object.__setattr__(record, name, value)
 
 
-@functools.lru_cache
+@cached_by_class
 def _repeatable_post_init(kind: Any) -> Any:
     """Return a class's `__post_init__`, unless it needs an `InitVar`, which is not stored."""
     post_init = getattr(kind, "__post_init__", None) or getattr(kind, "__attrs_post_init__", None)

@@ -104,6 +104,16 @@ def test_undeclared_types_survive_tcp(message):
     assert repr(received) == repr(message)
 
 
+def test_a_class_that_a_function_has_defined_survives_tcp():
+    @dataclass
+    class Local:
+        number: int
+
+    codec = Codec([Free])
+    *_, received = codec.decode(codec.encode(1, None, None, Free(Local(1)))[4:])
+    assert received == Free(Local(1))
+
+
 def test_a_frame_cannot_name_a_class_that_the_program_does_not_know():
     codec = Codec([Free])
     with pytest.raises(Unreadable, match="neither declares nor imports the class 'ExitCode'"):
