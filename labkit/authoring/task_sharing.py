@@ -18,7 +18,7 @@ from labkit.cluster.memory.shared_variables import Saved, SharedVariable
 from labkit.cluster.memory.variables import name_variables
 from labkit.cluster.memory.watch import Watch, Watches
 from labkit.engine.trace.trace import Trace
-from labkit.explore.runs.sharing import Sharing, sharing_through, uncopyable_among
+from labkit.explore.runs.sharing import Sharing, names_of, sharing_through, uncopyable_among
 
 
 class TaskWatch:
@@ -106,7 +106,10 @@ class _SeparateClusters:
     def finish(self) -> Sharing | None:
         for boots in self.clusters:
             boots.finish()
-        changed = filter(self.latest.__contains__, self._watches.suspects())
+        changed = self._watches.suspects()
+        # No code names these, so they were found only when the nodes had shared them.
+        if unforeseen := [variable for variable in changed if variable not in self.latest]:
+            return Sharing(f"the nodes change {names_of(unforeseen)}, which they all share")
         return uncopyable_among({variable: self.latest[variable] for variable in changed})
 
     def _save(self, watch: Watch, starts: dict[SharedVariable, Saved]) -> None:

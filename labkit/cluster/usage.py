@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import builtins
 import dis
+import sys
 from collections.abc import Iterator
 from functools import lru_cache
 from itertools import pairwise
@@ -21,7 +22,9 @@ SOMETHING = "<something>"
 
 _ATTRIBUTE_OPERATIONS = ("LOAD_ATTR", "STORE_ATTR", "DELETE_ATTR", "LOAD_SUPER_ATTR")
 # These change no collection, and do not keep it. Any other use only costs a needless copy.
-_READING_OPERATIONS = ("CONTAINS_OP", "COMPARE_OP", "TO_BOOL", "LIST_EXTEND", "UNPACK_SEQUENCE")
+_READING_OPERATIONS = ("LIST_EXTEND", "UNPACK_SEQUENCE")
+_TESTING_OPERATIONS = ("CONTAINS_OP", "COMPARE_OP", "TO_BOOL")
+_LOOP_OPERATIONS = ("GET_ITER", "LOAD_FAST_AND_CLEAR")  # The latter begins a comprehension.
 _READING_FUNCTIONS = frozenset(dir(builtins)).union(["choice", "choices", "sample"]) - {"setattr"}
 
 
@@ -150,9 +153,10 @@ def _depth_read(bytecode: Bytecode, following: list[dis.Instruction]) -> int:
     height = 0  # of the stack above that value
     for instruction in following:
         operation = instruction.opname
-        if height == 0 and operation in ("GET_ITER", "LOAD_ATTR"):
-            is_read = operation == "GET_ITER" or instruction.argval not in MUTATORS
-            return depth + 1 if is_read else depth
+        if height == 0 and operation in _LOOP_OPERATIONS:
+            return depth + 1
+        if height == 0 and operation == "LOAD_ATTR":
+            return depth if instruction.argval in MUTATORS else depth + 1
         if instruction.jump_target is not None:
             break
         height += dis.stack_effect(instruction.opcode, instruction.arg)
@@ -161,6 +165,8 @@ def _depth_read(bytecode: Bytecode, following: list[dis.Instruction]) -> int:
         if height == 0 and instruction.argrepr == "[]":
             depth += 1
             continue
+        if operation in _TESTING_OPERATIONS:
+            return sys.maxsize
         is_read = operation in _READING_OPERATIONS or (
             operation.startswith("CALL")
             and bytecode.callee(instruction.offset) in _READING_FUNCTIONS

@@ -133,3 +133,27 @@ def test_globals_stay_shared_and_keep_their_identity():
 
     Cluster(Logger, size=2).run(0.1)
     assert (EVERYONE[-2:], Logger.events) == (["n1", "n2"], [1, 1])
+
+
+@pytest.mark.parametrize(
+    ("statement", "is_copied"),
+    [
+        ("self.found = 1 in self.table", False),
+        ("self.found = self.table[0][0] + len(self.table[0])", False),
+        ("self.found = [item for item in self.table[0]]", False),
+        ("self.found = self.random.choice(self.table[0])", False),
+        ("row = self.table[0]; row.append(1)", True),
+        ("[row.clear() for row in self.table]", True),
+        ("self.table[0][0] += 1", True),
+        ("del self.table[0][:]", True),
+        ("self.random.shuffle(self.table)", True),
+        ("self.table[0 if self.peers else -1].append(1)", True),
+    ],
+)
+def test_a_collection_that_is_only_read_is_not_copied(statement, is_copied):
+    namespace = {"Node": Node}
+    exec(f"class Store(Node):\n table = [[1]]\n def start(self): {statement}", namespace)
+    cluster = Cluster(namespace["Store"], size=1)
+    cluster.run(0.1)
+    assert ("table" in vars(cluster.nodes["n1"])) == is_copied
+    assert namespace["Store"].table == [[1]]

@@ -16,6 +16,7 @@ from functools import lru_cache
 from typing import Any
 
 from labkit.cluster.memory.program import Place, Program, is_variable
+from labkit.cluster.memory.shared_variables import unwritten_value
 from labkit.cluster.memory.swapping import LendingSwap, inherits
 from labkit.cluster.memory.variables import MAX_DEPTH, ClassScope
 from labkit.engine.data.changes import Inherited
@@ -32,7 +33,7 @@ def inherited_places(program: Program) -> list[Place]:
         (cls, name, id(value))
         for cls in _node_classes(program)
         for name, value in vars(cls).items()
-        if isinstance(value, _COLLECTIONS) and is_variable(name, program)
+        if isinstance(value, (*_COLLECTIONS, tuple)) and is_variable(name, program)
     )
     return _inherited_among(program, collections) if collections else []
 
@@ -47,13 +48,14 @@ def _node_classes(program: Program) -> list[type]:
 def _inherited_among(
     program: Program, collections: tuple[tuple[type, str, int], ...]
 ) -> list[Place]:
-    return [
-        Place(ClassScope(cls), name)
-        for cls, name, value_id in collections
-        if value_id not in _ids_of_globals(program)
-        if name not in program.names_through_class or name in _names_through_self(cls, program)
-        if _can_change_at(vars(cls)[name], program.depth_of_changes(name))
-    ]
+    places = []
+    for cls, name, value_id in collections:
+        is_global = value_id in _ids_of_globals(program) or (
+            name in program.names_through_class and name not in _names_through_self(cls, program)
+        )
+        if not is_global and _can_change_at(vars(cls)[name], program.depth_of_changes(name)):
+            places.append(Place(ClassScope(cls), name))
+    return places
 
 
 def _names_through_self(owner: type, program: Program) -> set[str]:
@@ -106,7 +108,7 @@ class ClassBodies:
     def __init__(self, program: Program, places: list[Place]):
         self._program = program
         self._copies_by_id: dict[int, Any] = {}
-        self._copies = {place: self._copy(place.value) for place in places}
+        self._copies = {place: self._copy(unwritten_value(place)) for place in places}
         swapped = [place for place in places if place.name in program.names_through_class]
         values = [self._copies.pop(place) for place in swapped]
         self.context = LendingSwap(swapped, values) if swapped else None
@@ -136,6 +138,7 @@ class ClassBodies:
             for field in dataclasses.fields(value):
                 setattr(result, field.name, self._copy(getattr(value, field.name, None)))
         elif not SCALARS.issuperset(map(type, _items(value))):
-            for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+            entries = value.items() if isinstance(value, dict) else enumerate(value)
+            for key, item in entries:
                 result[key] = self._copy(item)
         return result

@@ -41,6 +41,10 @@ def _share_everything(seed: str) -> None:
     """Implement `BootContext`, for boots that get no copies."""
 
 
+def _remember_variables(classes: tuple[type, ...]) -> None:
+    shared_variables(program_of(classes))
+
+
 class ClusterMemory:
     """Creates the processes of one cluster, with their copies of variables.
 
@@ -51,15 +55,16 @@ class ClusterMemory:
     Attributes:
         classes: The classes of the nodes, or none if a `boot_context` looks after their variables.
         separate_boots: Gives each boot a copy of some variables, in place of the class bodies.
-        before_first_boot: Is called then. By default it remembers the variables' values.
+        before_first_boot: Is called then. Unless a judge watches the variables, it remembers them.
     """
 
     def __init__(self, classes: tuple[type, ...], arguments: dict[str, Any]):
         self.classes = classes if arguments["boot_context"] in (None, _share_everything) else ()
         self.separate_boots: SeparateBoots | None = None
         self.before_first_boot: Callable[[], object] | None = None
+        if self.classes and _on_new_cluster.get() is None:
+            self.before_first_boot = partial(_remember_variables, self.classes)
         self._arguments = arguments
-        self._has_booted = False
 
     @cached_property
     def program(self) -> Program:
@@ -75,9 +80,9 @@ class ClusterMemory:
 
     def process_factory(self, seed: str, observer: StepObserver | None) -> Callable[..., Process]:
         """Return what creates the process of a boot, given the arguments of `Process`."""
-        if self.classes and not self._has_booted:
-            self._has_booted = True
-            (self.before_first_boot or partial(shared_variables, self.program))()
+        if self.before_first_boot is not None:
+            self.before_first_boot()
+            self.before_first_boot = None
 
         if self.separate_boots is not None:
             swap = self.separate_boots.boot()

@@ -42,6 +42,8 @@ from labkit.message import Message
 
 # Says what pictures show. It is a dict, but as a rule no node uses it.
 _DRAWN = "drawn"
+# A search looks less often at large variables, so it can afford to look at far more than a lab.
+_MAX_ITEMS = 100_000
 
 
 class Place(NamedTuple):
@@ -54,6 +56,11 @@ class Place(NamedTuple):
     def value(self) -> Any:
         """The variable's present value, or `ABSENT`."""
         return self.scope.get(self.name)
+
+    @property
+    def key(self) -> tuple[int, str]:
+        """What identifies the variable, also for another program that has it."""
+        return id(self.scope.container_of(self.name)), self.name
 
     @property
     def variable(self) -> Variable:
@@ -121,7 +128,11 @@ class Program:
         places = [*self._globals, *self.assigned]
         for scope in self._definitions:
             places += [Place(scope, name) for name in scope.items() if is_variable(name, self)]
-        return {place: place.value for place in places}
+        # Several functions may have one variable in their closures.
+        distinct: dict[tuple[int, str], Place] = {}
+        for place in places:
+            distinct.setdefault(place.key, place)
+        return {place: place.value for place in distinct.values()}
 
     def live_bindings(self) -> list[Iterable[Any]]:
         """Return views that show each assignment to a class, a function or a global, at no cost."""
@@ -136,19 +147,18 @@ class Program:
     def place_like(self, place: Place) -> Place | None:
         """Return this program's place for another program's, if it has that class or module."""
         scope = self._scopes.get(id(place.scope.holder))
-        is_unused_global = scope and isinstance(scope.holder, dict) and place.name not in self.names
-        return None if scope is None or is_unused_global else Place(scope, place.name)
+        if scope is None:
+            return None
+        own_place = Place(scope, place.name)
+        is_used = not isinstance(scope.holder, dict) or own_place in self._globals
+        return own_place if is_used else None
 
     def names_through_self_in(self, classes: Iterable[type]) -> set[str]:
         """Return the attributes that the methods of some classes use as in `self.log`."""
         prefixes = tuple(f"{cls.__qualname__}." for cls in classes)
-        return {
-            access.name
-            for function in self._functions
-            if function.__qualname__.startswith(prefixes)
-            for access in usage_of(function.__code__).accesses
-            if access.subject == SELF
-        }
+        methods = [each for each in self._functions if each.__qualname__.startswith(prefixes)]
+        accesses = [access for each in methods for access in usage_of(each.__code__).accesses]
+        return {access.name for access in accesses if access.subject == SELF}
 
     def depth_of_changes(self, name: str) -> int:
         """Return the least of an attribute's `depths_of_changes`, or 0 if no code names it."""
@@ -157,7 +167,7 @@ class Program:
 
     def hasher(self) -> Hasher:
         """Return a new hasher for the variables' values."""
-        return Hasher(lambda module: is_own_module(str(module)), self._owners)
+        return Hasher(lambda module: is_own_module(str(module)), self._owners, _MAX_ITEMS)
 
     def _present_ids_of_globals(self) -> list[int]:
         return [id(scope.get(name)) for scope, name in self._fixed_globals]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from itertools import zip_longest
 from typing import Any
 
@@ -12,7 +12,7 @@ from labkit.cluster.memory.swapping import LendingSwap, inherits
 from labkit.engine.trace.trace import Trace, encode_for_hash, have_same_events
 
 # The state that each of some variables starts from.
-Starts = Mapping[SharedVariable, Saved]
+Starts = dict[SharedVariable, Saved]
 
 # A change may soon be undone, as in a table of pending requests, so the copies are looked at
 # between steps. Hashing a value of this many pickled bytes takes about as long as one step.

@@ -19,7 +19,7 @@ MAX_BYTES = 1_000_000
 # The oldest variables are forgotten beyond this number, so that their programs can be freed.
 _MAX_VARIABLES = 500
 
-_variables: dict[tuple[int, str], SharedVariable] = {}  # by the holder's id and the name
+_variables: dict[tuple[int, str], SharedVariable] = {}  # by `Place.key`
 
 
 class Saved:
@@ -62,11 +62,13 @@ class SharedVariable:
         place: Where the variable is.
         earliest: The value that it had before the first cluster which could reach it.
         is_written: Whether a node is known to change it.
+        is_read: Whether a node has also been seen to learn something through it.
     """
 
     place: Place
     earliest: Saved
     is_written: bool = False
+    is_read: bool = False
 
 
 def shared_variables(program: Program) -> list[SharedVariable]:
@@ -84,13 +86,23 @@ def recall_assignments(program: Program) -> None:
     """Tell a program of its variables that nodes are known to change, whatever its code says."""
     for variable in _variables.values():
         place = program.place_like(variable.place) if variable.is_written else None
-        if place is not None and place not in program.changeable:
+        if place and all(place.key != other.key for other in program.changeable):
             program.add_assigned(place)
+
+
+def unwritten_value(place: Place) -> Any:
+    """Return a variable's value, without what the nodes of a search have left in it."""
+    variable = _variables.get(place.key)
+    if variable and variable.is_written and variable.earliest.object is place.value:
+        pickled = variable.earliest.pickled
+        if pickled is not None:
+            return pickled.copy(lambda reference: reference)
+    return place.value
 
 
 def _variable_at(place: Place, program: Program) -> SharedVariable:
     value = place.value
-    variable = _variables.get(_key(place))
+    variable = _variables.get(place.key)
     # If no node can have assigned a new object, a cell has defined the variable anew.
     if variable and (value is variable.earliest.object or place in program.assigned):
         return variable
@@ -101,12 +113,8 @@ def _variable_at(place: Place, program: Program) -> SharedVariable:
     return _remember(SharedVariable(place, Saved(value, program)))
 
 
-def _key(place: Place) -> tuple[int, str]:
-    return id(place.scope.holder), place.name
-
-
 def _remember(variable: SharedVariable) -> SharedVariable:
-    _variables[_key(variable.place)] = variable
+    _variables[variable.place.key] = variable
     if len(_variables) > _MAX_VARIABLES:
         del _variables[next(iter(_variables))]
     return variable

@@ -92,6 +92,10 @@ class Scope:
         """Assign a variable, or delete it if the value is `ABSENT`."""
         _assign(self.holder, name, value)
 
+    def container_of(self, name: str) -> object:
+        """Return the object that holds a variable."""
+        return self.holder
+
 
 class ClassScope(Scope):
     """A class's own attributes, and the defaults of a message's fields."""
@@ -150,6 +154,9 @@ class FunctionScope(Scope):
             fill_cell(self._cells[name], value)
         else:
             _assign(self._dict_with(name), name, value)
+
+    def container_of(self, name: str) -> object:
+        return self._cells.get(name, self.holder)
 
     def _dict_with(self, name: str) -> dict[str, Any]:
         keyword_defaults = self.holder.__kwdefaults__ or {}
@@ -263,12 +270,19 @@ class Hasher:
     Args:
         is_own: Returns whether the module with this name belongs to the program.
         owners: The classes and functions whose variables are hashed separately, by their ids.
+        max_items: How many items of a collection count, beside its length.
 
     Attributes:
         work: How much it has done so far. A unit takes a microsecond or two.
     """
 
-    def __init__(self, is_own: Callable[[str], bool], owners: Mapping[int, Variable]):
+    def __init__(
+        self,
+        is_own: Callable[[str], bool],
+        owners: Mapping[int, Variable],
+        max_items: int = MAX_ITEMS,
+    ):
+        self._max_items = max_items
         self.work = 0
         self._is_own = is_own
         self._owners = owners
@@ -302,7 +316,7 @@ class Hasher:
         if isinstance(value, list | tuple | deque):
             return [len(value), *self._first_items(value), *self._own_attributes(value)]
         if isinstance(value, set | frozenset):
-            return [len(value), *islice(value, MAX_ITEMS), *self._own_attributes(value)]
+            return [len(value), *islice(value, self._max_items), *self._own_attributes(value)]
         if is_stream(value):
             return []
         if isinstance(value, FunctionType):
@@ -331,7 +345,7 @@ class Hasher:
 
     def _first_items(self, values: Iterable[Any]) -> list[Any]:
         """Return the first items of a collection. Plain data becomes one value, which is faster."""
-        items = list(islice(values, MAX_ITEMS))
+        items = list(islice(values, self._max_items))
         try:
             data = marshal.dumps(items, _MARSHAL_VERSION)
         except ValueError:

@@ -14,7 +14,7 @@ from labkit.cluster.memory.shared_variables import (
     recall_assignments,
     shared_variables,
 )
-from labkit.cluster.memory.variables import ABSENT
+from labkit.cluster.memory.variables import ABSENT, LAZY_IMPORT
 
 # A factory may define new classes for each cluster. A model has no more layouts than this.
 _MAX_PROGRAMS = 16
@@ -71,7 +71,11 @@ class Watch:
         bindings = self.program.bindings()
         for place in self._bindings | bindings:
             earlier_value = self._bindings.get(place, ABSENT)
-            if earlier_value is not place.value and place not in self.program.changeable:
+            # The first use of a lazy import replaces the global's value too.
+            is_assigned = (
+                earlier_value is not place.value and type(earlier_value) is not LAZY_IMPORT
+            )
+            if is_assigned and place not in self.program.changeable:
                 variable = add_variable(place, earlier_value, self.program)
                 self.starts[variable] = variable.earliest
         self._bindings = bindings
@@ -88,7 +92,6 @@ class Watches(dict[tuple[type, ...], Watch]):
             self[memory.classes] = Watch(memory.classes)
         watch = self[memory.classes]
         memory.program = watch.program
-        memory.before_first_boot = _do_nothing
         return watch
 
     def suspects(self) -> list[SharedVariable]:
@@ -96,7 +99,3 @@ class Watches(dict[tuple[type, ...], Watch]):
         for watch in self.values():
             watch.look()
         return [variable for watch in self.values() for variable in watch.suspects]
-
-
-def _do_nothing() -> None:
-    pass

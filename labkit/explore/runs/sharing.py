@@ -20,6 +20,7 @@ from typing import NamedTuple
 from labkit.cluster import Cluster
 from labkit.cluster.forking import repeat_input, run_with_inputs
 from labkit.cluster.memory.cluster_memory import on_new_cluster
+from labkit.cluster.memory.program import Program
 from labkit.cluster.memory.separation import SeparateBoots, Starts, copies_of
 from labkit.cluster.memory.shared_variables import Saved, SharedVariable
 from labkit.cluster.memory.swapping import Swap
@@ -161,36 +162,58 @@ class SharingCheck:
         # A log that earlier searches have filled may be too large by now.
         starts |= {each: saved for each, saved in leftovers.items() if starts[each].problem}
         if sharing := uncopyable_among(starts):
+            for variable in starts:  # A later search may see no further change.
+                variable.is_written |= bool(starts[variable].problem)
             return sharing
         if self._is_alike(run, watch, starts | leftovers):
             return None
+        if channels := [variable for variable in starts if variable.is_read]:
+            return sharing_through(channels)
 
         # The workload may set a variable up, and a cell may have changed one on purpose.
-        with suppress(LabkitError):
-            _, starts_at_boot = self._run_from(run.plan, watch, starts)
-            starts |= starts_at_boot
-        if not self._is_alike(run, watch, starts):
-            return sharing_through([each for each in starts if each.is_written] or starts)
-        for variable, earliest in leftovers.items():
-            with suppress(LabkitError):  # The workload may not work with the earliest value.
-                other_run, at_boot = self._run_from(run.plan, watch, starts | {variable: earliest})
-                if not self._is_alike(other_run, watch, at_boot):
-                    return sharing_through([variable])
+        set_up = self._set_up(run.plan, watch, starts)
+        for variable in watch.changed.intersection(starts):  # If not the workload, then a node.
+            variable.is_written |= set_up[variable].hash == starts[variable].hash
+        if sharing := uncopyable_among(set_up):
+            return sharing
+        if not self._is_alike(run, watch, set_up):
+            return self._blame(run, watch, set_up)
+        # One at a time, because an outdated value may end a run before another shows its effect.
+        for earliest in (leftovers, *({each: each.earliest} for each in leftovers)):
+            if earliest and (sharing := self._compare_from(run.plan, watch, starts | earliest)):
+                return sharing
         return None
 
-    def _run_from(self, plan: Plan, watch: Watch, starts: Starts) -> tuple[Run, Starts]:
-        """Make a run with one shared copy of some variables. Return their state at its boot too."""
-        copies = copies_of(starts)
-        at_boot: dict[SharedVariable, Saved] = {}
+    def _compare_from(self, plan: Plan, watch: Watch, starts: Starts) -> Sharing | None:
+        """Make a run with one shared copy of some variables, and compare that run."""
+        with suppress(LabkitError):  # The workload may not work with these values.
+            with _shared_copies(starts), on_new_cluster(lambda cluster: None):
+                run = self.experiment.run(plan)
+            set_up = self._set_up(plan, watch, starts)
+            if not self._is_alike(run, watch, set_up):
+                return self._blame(run, watch, set_up)
+        return None
 
-        def save() -> None:
-            at_boot.update({each: Saved(each.place.value, watch.program) for each in copies})
+    def _set_up(self, plan: Plan, watch: Watch, starts: Starts) -> Starts:
+        """Return what the workload alone makes of some variables."""
+        with _shared_copies(starts):
+            _separately(partial(self.experiment.repeat, plan, watch=nullcontext), watch, starts)
+            return {each: Saved(each.place.value, watch.program) for each in starts}
 
-        def prepare(cluster: Cluster) -> None:
-            cluster.memory.before_first_boot = save
-
-        with Swap([each.place for each in copies], list(copies.values())), on_new_cluster(prepare):
-            return self.experiment.run(plan), at_boot
+    def _blame(self, run: Run, watch: Watch, starts: Starts) -> Sharing:
+        """Name the variables that a run depends on. A log beside them is harmless."""
+        replay = partial(self._replay_inputs, run)
+        all_separate = _separately(replay, watch, starts)
+        channels = []
+        for variable in starts:
+            others = {other: saved for other, saved in starts.items() if other is not variable}
+            one_shared = _separately(replay, watch, others) if others else None
+            if not (all_separate and one_shared and all_separate.is_like(one_shared.trace)):
+                channels.append(variable)
+        channels = channels or list(starts)
+        for variable in channels:
+            variable.is_read = variable.is_written
+        return sharing_through(channels)
 
     def _is_alike(self, run: Run, watch: Watch, starts: Starts) -> bool:
         """Return whether a run is the same with a copy of some variables for each boot."""
@@ -231,10 +254,15 @@ class SharingCheck:
         """Return whether the workload's own assertions hold with copies."""
         without_rules = replace(self.experiment, rules=())
         runs: list[Run] = []
-        copies = copies_of(starts)  # The workload may clear a log, which a script has yet to read.
-        with Swap([each.place for each in copies], list(copies.values())):
+        with _shared_copies(starts):  # The workload may clear a log that a script has yet to read.
             _separately(lambda: runs.append(without_rules.run(run.plan)), watch, starts)
         return all(each.violation is None for each in runs)
+
+
+def _shared_copies(starts: Starts) -> Swap:
+    """Return a context in which some variables have new copies, which all code shares."""
+    copies = copies_of(starts)
+    return Swap([variable.place for variable in copies], list(copies.values()))
 
 
 def _probe(watch: Watch, run_separately: Callable[[Starts], object]) -> None:
@@ -254,11 +282,10 @@ def _separately(
 
     def separate(cluster: Cluster) -> None:
         memory = cluster.memory
-        if memory.classes == watch.classes:
-            memory.separate_boots = SeparateBoots(cluster.trace, watch.program, starts)
-        else:  # A factory has defined its classes anew.
-            new_watch = Watch(memory.classes)
-            memory.separate_boots = SeparateBoots(cluster.trace, memory.program, new_watch.starts)
+        all_starts = starts
+        if memory.classes != watch.classes:  # A factory has defined its classes anew.
+            all_starts = starts | _new_variables(memory.program, watch)
+        memory.separate_boots = SeparateBoots(cluster.trace, watch.program, all_starts)
         clusters.append(memory.separate_boots)
 
     # With other values, the nodes may well fail, and the workload or an input with them.
@@ -267,3 +294,11 @@ def _separately(
     for boots in clusters:
         boots.finish()
     return clusters[-1] if clusters else None
+
+
+def _new_variables(program: Program, watch: Watch) -> Starts:
+    """Return the variables of a program that a watch does not know, as they are now."""
+    known = {variable.place.key for variable in watch.starts}
+    places = [place for place in program.changeable if place.key not in known]
+    variables = [SharedVariable(place, Saved(place.value, program)) for place in places]
+    return {variable: variable.earliest for variable in variables}

@@ -95,6 +95,7 @@ def test_a_store_in_a_class_body_is_not_replicated(strategy):
     report = search(Forgetful, script, atomic, model, runs=100, strategy=strategy)
     assert report.outcome == "unknown"
     assert "`data` in `Forgetful`" in report.headline()
+    assert Cluster(Forgetful, size=1).client("c1").call("n1", Get()) == Got(None)
 
 
 def test_what_an_earlier_cluster_has_written_hides_nothing():
@@ -121,6 +122,86 @@ def test_a_rare_write_is_found_again():
 def test_a_factory_may_create_the_variable_for_each_cluster():
     report = search(lambda **options: Cluster(store_in({}), **options), rules=atomic)
     assert "`data`" in report.headline()
+
+
+def test_new_classes_for_each_cluster_may_share_an_old_variable():
+    store = store_in({})
+
+    def build(**options):
+        return Cluster(type("Renamed", (store,), {}), **options)
+
+    assert "`data`" in search(build, rules=atomic).headline()
+
+
+def test_a_setting_that_was_added_later_hides_nothing():
+    settings = {}
+
+    class Configured(store_in({})):
+        def start(self):
+            self.retries = settings["retries"] if self.id == "n2" else 0
+
+    Cluster(Configured, size=1).client("c1").call("n1", Put(1))
+    settings["retries"] = 3
+    headline = search(Configured, rules=atomic).headline()
+    assert "`data`" in headline and "`settings`" not in headline
+
+
+def test_a_large_table_is_looked_at_less_often_but_no_run_escapes():
+    table = dict.fromkeys(range(5000), 0)
+
+    class Late(Node):
+        @on(Put)
+        def put(self, msg, sender):
+            table[4000] += msg.value == 7
+            return Got(table[4000])
+
+    def workload(s):
+        for node in ("n1", "n2"):
+            s.call("c1", node, Put(s.cluster.seed))
+
+    assert search(Late, workload, runs=7)
+    assert "`table`" in search(Late, workload, runs=8).headline()
+
+
+def test_only_the_variable_that_matters_is_named():
+    log = []
+
+    class Logging(store_in({})):
+        def start(self):
+            log.append(self.id)
+
+    headline = search(Logging, rules=atomic).headline()
+    assert "`data`" in headline and "`log`" not in headline
+
+
+def test_a_log_may_be_an_attribute_or_a_file(tmp_path):
+    log = []
+    with (tmp_path / "log").open("w") as file:
+
+        class Logging(Idle):
+            def start(self):
+                self.log = log
+
+            def react(self):
+                self.log.append(self.id)
+                print(self.id, file=file)
+
+        assert search(Logging)
+    assert log[-2:] == ["n1", "n2"] == (tmp_path / "log").read_text().split()[-2:]
+
+
+def test_a_workload_does_not_see_a_replica_in_a_class_body():
+    class Store(Idle):
+        data = {}
+
+        def react(self):
+            self.data["x"] = 1
+
+    def workload(s):
+        s.call("c1", "n1", Put(1))
+        assert s.cluster.nodes["n2"].data == {"x": 1}
+
+    assert "`data` in `Store`" in search(Store, workload).headline()
 
 
 def test_a_variable_of_another_module_is_named(monkeypatch):
