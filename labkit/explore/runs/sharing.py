@@ -11,10 +11,11 @@ are looked at between the steps.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
+from types import FunctionType
 from typing import NamedTuple
 
 from labkit.cluster import Cluster
@@ -68,11 +69,18 @@ def names_of(variables: Iterable[SharedVariable]) -> str:
     return name_variables(each.place.variable for each in variables) or "a variable"
 
 
-def sharing_through(variables: Iterable[SharedVariable]) -> Sharing:
+def sharing_through(variables: Collection[SharedVariable]) -> Sharing:
     """Return the finding that a run depends on variables which change."""
-    return Sharing(
-        f"the nodes share memory: a run goes differently if each has its own {names_of(variables)}"
-    )
+    names = names_of(variables)
+    finding = f"the nodes share memory: a run goes differently if each has its own {names}"
+    holders = [variable.place.scope.holder for variable in variables]
+    if any(isinstance(holder, type) for holder in holders):
+        return Sharing(
+            finding, f"In a search or a task, all nodes share a class's attributes. {CURE}"
+        )
+    if any(isinstance(holder, FunctionType) for holder in holders):
+        return Sharing(finding, f"All calls of a function share its defaults and closure. {CURE}")
+    return Sharing(finding)
 
 
 def uncopyable_among(starts: Starts) -> Sharing | None:

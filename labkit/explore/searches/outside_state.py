@@ -53,4 +53,5 @@ def without_outside_state(sharing: SharingCheck, **options: Any) -> Report:
     found = Sharing(f"the nodes change {names_of(changed)}, which they all share", _ADVICE)
     if report.counterexample is not None:
         return replace(report, remarks=(str(found), *report.remarks))
-    return replace(report, outcome=UNKNOWN, gaps=(Gap(*found), *report.gaps))
+    # Other gaps may be its effects: with what earlier runs have left, a node may do nothing.
+    return replace(report, outcome=UNKNOWN, gaps=(Gap(*found),))

@@ -80,6 +80,8 @@ class Report(Assertable):
         extent = f"{self._extent} ({self.bounds})" if self.bounds else self._extent
         if self.outcome == UNKNOWN:
             reasons = filter(None, [self.stopped, *(gap.finding for gap in self.gaps)])
+            if not self.runs:
+                return f"Unknown: {'; '.join(reasons)}"
             return f"Unknown: no violation in {extent}, but {'; '.join(reasons)}"
         if self.strategy == "exhaustive":
             return f"Held in all {extent}: {names}"
