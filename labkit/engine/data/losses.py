@@ -6,6 +6,7 @@ false for NaN and for an object that equals only itself.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from operator import eq
 from typing import Any, NamedTuple
@@ -76,7 +77,7 @@ class _Comparison:
 
     def _loss_in_attributes(self, original: Any, copy: Any, path: str) -> Loss | None:
         kind: type = type(original)
-        if shape_of(kind) != "record" and base_of(kind) is None:
+        if shape_of(kind) != "record" and base_of(kind) is None and not _is_helper(original):
             return None
         for name, attribute in records.extra_attributes(original).items():
             remade = getattr(copy, name, _ABSENT)
@@ -109,6 +110,14 @@ class _Comparison:
                 lossless = (other for other in unmatched if not self.loss(key, other, ""))
                 copy = next(lossless, next(iter(unmatched)))
             yield key, unmatched.pop(copy)
+
+
+def _is_helper(value: Any) -> bool:
+    """Return whether only its attributes tell if an object of a program's class has changed."""
+    kind: Any = type(value)
+    package, _, _ = str(kind.__module__).partition(".")
+    is_programs_own = package not in sys.stdlib_module_names and shape_of(kind) is None
+    return is_programs_own and kind.__eq__ is object.__eq__ and not callable(value)
 
 
 def _is_made_alike(original: Any, copy: Any) -> bool:

@@ -163,6 +163,34 @@ def test_an_attribute_that_has_changed_since_post_init_is_refused(copy):
         copy(Parcel(branch))
 
 
+class Votes:
+    def __init__(self, owner):
+        self.owner = owner
+        self.lock = asyncio.Lock()
+        self.voters = []
+
+
+@dataclasses.dataclass
+class Proposal:
+    number: int
+
+    def __post_init__(self):
+        self.votes = Votes(self)
+
+
+class Propose(Message):
+    proposal: Proposal
+
+
+@pytest.mark.parametrize("copy", [plain_data.copy, by_value])
+def test_an_object_that_post_init_has_made_is_refused_once_it_has_changed(copy):
+    sent = Propose(Proposal(1))
+    assert copy(sent) == sent
+    sent.proposal.votes.voters.append("n1")
+    with pytest.raises(LabkitError, match=r"proposal\.votes is not a field of Proposal"):
+        copy(sent)
+
+
 def test_an_attribute_is_refused_although_its_message_was_stored_before():
     log = [Parcel(accounts=[Account("ada")])]
     plain_data.plain(log)
