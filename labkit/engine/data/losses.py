@@ -39,10 +39,15 @@ class Loss(NamedTuple):
             )
         name = self.owner.__name__
         if shape_of(self.owner) == "record":
-            cure = f"Declare it as a field of {name}, or keep it elsewhere"
-        else:
-            cure = "Use a dataclass, with one field for the items and one for this attribute"
-        return f"{self.path} is not a field of {name}, so a copy would lose its value. {cure}"
+            return (
+                f"{self.path} is not a field of {name}, so a copy would lose its value. Declare it "
+                f"as a field of {name}, or keep it elsewhere"
+            )
+        return (
+            f"{self.path} would be lost, because a copy of a {name} has only its items. Use a "
+            "dataclass without a base class, with one field for the items and one for this "
+            "attribute"
+        )
 
 
 def first_loss(original: Any, copy: Any, path: str) -> Loss | None:

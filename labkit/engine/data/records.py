@@ -10,6 +10,7 @@ import dataclasses
 import enum
 import functools
 import inspect
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from decimal import Decimal
@@ -112,8 +113,11 @@ def storage_of(kind: Any) -> Storage:
     cached_names = [
         name for _, name, member in members if isinstance(member, functools.cached_property)
     ]
+    # A dataclass that is also a collection is copied as the collection, so without its fields.
+    is_collection = issubclass(kind, dict | set | frozenset | list | deque)
+    kept_fields = () if is_collection else field_names(kind) or ()
     # `Box[int](1)` notes its type in `__orig_class__`.
-    known_names = frozenset({*(field_names(kind) or ()), *cached_names, "__orig_class__"})
+    known_names = frozenset({*kept_fields, *cached_names, "__orig_class__"})
     slots = {
         name: member
         for cls, name, member in members

@@ -1,6 +1,7 @@
 """A disk stores whatever a message can carry."""
 
 import asyncio
+import collections
 import dataclasses
 import functools
 import random
@@ -189,6 +190,18 @@ def test_an_object_that_post_init_has_made_is_refused_once_it_has_changed(copy):
     sent.proposal.votes.voters.append("n1")
     with pytest.raises(LabkitError, match=r"proposal\.votes is not a field of Proposal"):
         copy(sent)
+
+
+@pytest.mark.parametrize("base", [list, dict, set, collections.deque])
+@pytest.mark.parametrize("slots", [False, True])
+def test_the_field_of_a_dataclass_that_is_also_a_collection_is_not_dropped(base, slots):
+    kind = dataclasses.make_dataclass("Log", [("owner", str)], bases=(base,), slots=slots)
+    words = r"log\.owner would be lost, because a copy of a Log has only its items"
+    with pytest.raises(LabkitError, match=words):
+        plain_data.copy(kind("n1"), "log")
+    for hint in (Any, base):
+        with pytest.raises(LabkitError, match=words):
+            by_value(msgspec.defstruct("Sync", [("log", hint)], bases=(Message,))(kind("n1")))
 
 
 def test_an_attribute_is_refused_although_its_message_was_stored_before():
