@@ -14,22 +14,28 @@ from operator import is_
 from typing import Any
 
 from labkit.engine.data import records, values
+from labkit.engine.data.definition import SCALARS, shape_of
 
 
 class Contents:
     """The objects that each container and record in a value holds at one moment.
 
+    Args:
+        value: The value.
+        with_attributes: Whether the attributes count that are not fields.
+
     Attributes:
         classes: The classes of those containers and records.
     """
 
-    def __init__(self, value: Any):
+    def __init__(self, value: Any, *, with_attributes: bool):
         self.classes: set[type] = set()
         self._holders: dict[int, tuple[Any, list[Any]]] = {}  # by `id`, with their items
+        self._attributes: list[tuple[Any, dict[str, Any]]] = []  # with their owners
         pending = [value]
         while pending:
             holder = pending.pop()
-            if type(holder) in values.SCALARS or id(holder) in self._holders:
+            if type(holder) in SCALARS or id(holder) in self._holders:
                 continue
             items = _items_of(holder)
             self.classes.add(type(holder))
@@ -37,10 +43,21 @@ class Contents:
             immutable_count = len(values.known_prefix(holder)) if type(holder) is list else 0
             self.classes.update(map(type, items[:immutable_count]))
             pending += items[immutable_count:]
+            if with_attributes and shape_of(type(holder)) == "record":
+                attributes = records.extra_attributes(holder)
+                self._attributes.append((holder, attributes))
+                pending += attributes.values()
 
     def have_changed(self) -> bool:
         """Return whether any of them holds other objects now, or has them in another order."""
-        return any(_has_changed(holder, items) for holder, items in self._holders.values())
+        if any(_has_changed(holder, items) for holder, items in self._holders.values()):
+            return True
+        return any(_has_other_attributes(owner, old) for owner, old in self._attributes)
+
+
+def _has_other_attributes(record: Any, old: dict[str, Any]) -> bool:
+    new = records.extra_attributes(record)
+    return new.keys() != old.keys() or any(new[name] is not old[name] for name in old)
 
 
 def _items_of(holder: Any) -> list[Any]:

@@ -138,7 +138,8 @@ def _check_uses(
                 _check_uses(caller, key, value, stored, is_reader=False)
             continue
 
-        contents = Contents(value)
+        # A method whose result is used may merely keep that result in an attribute, as a cache.
+        contents = Contents(value, with_attributes=use.is_statement)
         own_methods = _own_methods(use, contents)
         if _always_changes(use) and not own_methods:
             if is_reader:

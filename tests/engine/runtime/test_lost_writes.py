@@ -66,6 +66,23 @@ class Total:
     def update(self, node):
         node.total = self.amount
 
+@dataclasses.dataclass
+class Round:
+    is_decided = False
+
+    def __post_init__(self):
+        self.votes = set()
+
+    def vote(self, peer):
+        self.votes.add(peer)
+
+    def decide(self):
+        self.is_decided = True
+
+    def quorum(self):
+        self._quorum = 2
+        return self._quorum
+
 class Helper:
     def __init__(self, disk):
         self.store = disk
@@ -93,6 +110,7 @@ class Base(Node):
             log=[3, 1, 2], s={"x": 1, "l": [1], "name": "a b"}, e=Entry(), entries=[Entry()],
             set={1}, name="ab", total=Total(), queue=collections.deque([1, 2]), pair=(1, [2]),
             counts=collections.Counter("a"), accounts=collections.defaultdict(Entry),
+            round=Round(),
         )
 
     @property
@@ -148,6 +166,8 @@ y = self.disk["e"].bump()
 self.disk["e"].merge(5)
 self.disk["entries"][0].ack(await later("n2"))
 self.disk["accounts"]["ann"].bump()
+self.disk["round"].vote("n2")
+self.disk["round"].decide()
 self.disk.get("new", Entry()).bump()
 heapq.heappush(self.disk["log"], x)
 y = heapq.heappop(self.disk["log"])
@@ -187,6 +207,7 @@ assert self.disk["e"].voters.pop() == "n1"
 assert self.disk["e"].area() == self.disk["accounts"]["ann"].area() == 1
 self.disk["total"] = self.disk["total"].add(2)
 self.disk["total"].update(self)
+assert self.disk["round"].quorum() == 2
 self.disk["e"] = self.disk["e"].merge(5); assert self.disk["e"].term == 5
 assert self.disk["entries"][0].merge(5).term == 5
 self.disk["e"].save(self.disk); assert self.disk["e"].term == 2
