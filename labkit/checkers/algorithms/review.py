@@ -51,14 +51,20 @@ def reviewed[V: Verdict](
         check: Judges a history by the order of its events.
         undecided: Turns a verdict into an unknown one with the given explanation.
     """
-    verdict = check(history)
     if not has_success(history):
+        verdict = check(history)
         return undecided(verdict, NO_SUCCESS) if _is_judged_alone() else verdict
-    if doubt := doubt_about_order(history, verdict.outcome, lambda other: check(other).outcome):
-        return undecided(verdict, doubt)
-    if verdict.outcome == VIOLATED and (hint := hint_at_initial(history, model, verdict, check)):
-        return replace(verdict, why=f"{verdict.why} {hint}")
-    return verdict
+
+    def check_both_orders(history: History) -> V:
+        verdict = check(history)
+        doubt = doubt_about_order(history, verdict.outcome, lambda other: check(other).outcome)
+        return undecided(verdict, doubt) if doubt else verdict
+
+    verdict = check_both_orders(history)
+    if verdict.outcome != VIOLATED:
+        return verdict
+    hint = hint_at_initial(history, model, verdict, check_both_orders)
+    return replace(verdict, why=f"{verdict.why} {hint}") if hint else verdict
 
 
 def doubt_about_order[R](history: History, result: R, judge: Callable[[History], R]) -> str:

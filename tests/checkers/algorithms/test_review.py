@@ -242,6 +242,16 @@ def test_the_suggested_initial_value_removes_the_violation(model, calls, initial
     assert command(in_turn(*calls), "--model", model, *option, line=edn_map).exit_code == 0
 
 
+def test_the_hint_names_the_verdict_that_a_history_with_doubtful_times_would_get():
+    events = in_turn(
+        call("Bob", "read", None, 1, during=(5, 6)),
+        call("Ann", "write", 1, during=(0, 1)),
+        call("Ann", "write", 2, during=(2, 3)),
+    )
+    assert linearizable(History(events, initial=1), "register").outcome == "unknown"
+    assert linearizable(events, "register").why.endswith("initial=1), the verdict is “unknown”.")
+
+
 def test_in_python_the_hint_names_the_keyword_argument():
     history = History("Ann: R(x)0 W(x)1 R(x)1")
     results = [consistent(history, "register", name) for name in IMPLIES]
