@@ -1,6 +1,7 @@
 """A disk stores whatever a message can carry."""
 
 import asyncio
+import collections
 import dataclasses
 import functools
 import random
@@ -161,6 +162,46 @@ def test_an_attribute_that_has_changed_since_post_init_is_refused(copy):
     branch.acks.add("n1")
     with pytest.raises(LabkitError, match=r"branch\.acks is not a field of Branch, .* Declare it"):
         copy(Parcel(branch))
+
+
+class Votes:
+    def __init__(self, owner):
+        self.owner = owner
+        self.lock = asyncio.Lock()
+        self.voters = []
+
+
+@dataclasses.dataclass
+class Proposal:
+    number: int
+
+    def __post_init__(self):
+        self.votes = Votes(self)
+
+
+class Propose(Message):
+    proposal: Proposal
+
+
+@pytest.mark.parametrize("copy", [plain_data.copy, by_value])
+def test_an_object_that_post_init_has_made_is_refused_once_it_has_changed(copy):
+    sent = Propose(Proposal(1))
+    assert copy(sent) == sent
+    sent.proposal.votes.voters.append("n1")
+    with pytest.raises(LabkitError, match=r"proposal\.votes is not a field of Proposal"):
+        copy(sent)
+
+
+@pytest.mark.parametrize("base", [list, dict, set, collections.deque])
+@pytest.mark.parametrize("slots", [False, True])
+def test_the_field_of_a_dataclass_that_is_also_a_collection_is_not_dropped(base, slots):
+    kind = dataclasses.make_dataclass("Log", [("owner", str)], bases=(base,), slots=slots)
+    words = r"log\.owner would be lost, because a copy of a Log has only its items"
+    with pytest.raises(LabkitError, match=words):
+        plain_data.copy(kind("n1"), "log")
+    for hint in (Any, base):
+        with pytest.raises(LabkitError, match=words):
+            by_value(msgspec.defstruct("Sync", [("log", hint)], bases=(Message,))(kind("n1")))
 
 
 def test_an_attribute_is_refused_although_its_message_was_stored_before():
