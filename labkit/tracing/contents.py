@@ -31,7 +31,6 @@ from labkit.node import Node
 
 Shape = Literal["mapping", "sequence", "set", "object"]
 
-ATOMS = SCALARS
 MISSING: Any = object()  # stands for the value of a key that a container does not have
 
 # Values that differ only below this depth count as different. That also ends every cycle.
@@ -188,7 +187,7 @@ def items_of(container: Any) -> dict[Any, Any]:
         return dict(attributes_of(container))
 
     keys = list(elements_of(container))
-    if not ATOMS.issuperset(map(type, keys)):
+    if not SCALARS.issuperset(map(type, keys)):
         keys = [key if is_plain_key(key) else KeyProxy(key) for key in keys]
     if shape == "set":
         return dict.fromkeys(keys, True)
@@ -216,13 +215,13 @@ def has_plain_keys(container: Any) -> bool:
     kinds = set(map(type, elements_of(container)))
     if kinds == {tuple}:
         kinds = set(map(type, chain.from_iterable(elements_of(container))))
-    return kinds <= ATOMS or all(map(is_plain_key, elements_of(container)))
+    return kinds <= SCALARS or all(map(is_plain_key, elements_of(container)))
 
 
 def is_plain_key(value: Any) -> bool:
     """Return whether a value can be hashed and compared without running the program's code."""
     kind: type = type(value)
-    if kind in ATOMS or kind is Sentinel:
+    if kind in SCALARS or kind is Sentinel:
         return True
     if issubclass(kind, Enum):
         return kind.__hash__ is Enum.__hash__ or type(kind.__hash__) is not FunctionType
@@ -240,7 +239,7 @@ def is_same(old: Any, new: Any, depth: int = 0) -> bool:
     kind: type = type(old)
     if kind is not type(new) or depth > _MAX_COMPARED_DEPTH:
         return False
-    if kind in ATOMS:
+    if kind in SCALARS:
         return bool(old == new)
     if shape_of(kind) is None:  # Another timer or task is a change, even if it prints alike.
         return False

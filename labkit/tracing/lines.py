@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from types import CodeType, FrameType
 from typing import Any
 
+from labkit.engine.data.definition import SCALARS
 from labkit.engine.runtime.process import Process
-from labkit.tracing.contents import ATOMS
 from labkit.tracing.invocations import COMPREHENSION_NAMES, Invocations, is_resumable, is_resumed
 from labkit.tracing.reads import Reads
 from labkit.tracing.recording import Line, RecordedStep, Source
@@ -258,7 +258,7 @@ class LineTracer:
         if accesses := file.accesses.get((number, frame.f_code.co_name == "<lambda>")):
             variables = frame.f_locals
             for access in accesses:
-                if type(variables.get(access.variable)) not in ATOMS:
+                if type(variables.get(access.variable)) not in SCALARS:
                     self._reads.follow(access, variables)
 
     def _give_up(self, error: Exception | None) -> None:

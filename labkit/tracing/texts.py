@@ -13,13 +13,12 @@ from itertools import islice
 from types import FunctionType, MethodType
 from typing import Any, NamedTuple
 
-from labkit.engine.data.definition import Sentinel
+from labkit.engine.data.definition import SCALARS, Sentinel
 from labkit.engine.data.records import TEXT_TYPES
 from labkit.engine.data.shortening import MAX_NAME_LENGTH, shorten
 from labkit.engine.runtime.futures import Later
 from labkit.engine.runtime.timers import Timer
 from labkit.tracing.contents import (
-    ATOMS,
     KeyProxy,
     attributes_of,
     base_of,
@@ -106,7 +105,7 @@ def fingerprint_of(value: Any) -> Hashable | None:
     parts: list[Any] = []
     for item in pending:  # The list grows.
         kind: type = type(item)
-        if kind in ATOMS:
+        if kind in SCALARS:
             parts.append((kind, item))
         elif shape_of(kind) is None:
             parts.append(_opaque_text(item))
@@ -115,7 +114,7 @@ def fingerprint_of(value: Any) -> Hashable | None:
         else:
             contents = flatten(item)
             kinds = tuple(map(type, contents))
-            if ATOMS.issuperset(kinds):
+            if SCALARS.issuperset(kinds):
                 parts.append((kind, kinds, *contents))
             else:
                 parts.append((kind, len(contents), None))
@@ -132,7 +131,7 @@ def timer_text(name: str, id: int | None) -> str:
 
 
 def _whole(value: Any, room: int, depth: int) -> str | None:
-    layout = None if type(value) in ATOMS else _layout_of(value, depth)
+    layout = None if type(value) in SCALARS else _layout_of(value, depth)
     if layout is None:
         text = _leaf_text(value, room)
         return text if len(text) <= room else None
@@ -256,7 +255,7 @@ def _leaf_text(value: Any, room: int) -> str:
         return repr(value[: max(room, 0) + MAX_NAME_LENGTH + 1])
     if kind is int and value.bit_length() > _MAX_INTEGER_BITS:
         return f"<an integer of {value.bit_length():,} bits>"
-    return repr(value) if kind in ATOMS else _opaque_text(value)
+    return repr(value) if kind in SCALARS else _opaque_text(value)
 
 
 def _shortened_leaf(value: Any, room: int) -> str:
@@ -297,7 +296,7 @@ def _layout_of(value: Any, depth: int) -> _Layout | None:
     if type(value) is KeyProxy:
         value = value.key
     kind: type = type(value)
-    if kind in ATOMS:
+    if kind in SCALARS:
         return None
     if kind is ObjectSnapshot:
         layout = _record_layout(value.name, value.fields, depth)

@@ -17,7 +17,7 @@ from uuid import UUID
 import msgspec
 
 from labkit.engine.data import hints, records
-from labkit.engine.data.definition import MAPPINGS, SCALARS, SETS, base_of, shape_of
+from labkit.engine.data.definition import MAPPINGS, SCALARS, interchangeable_classes, shape_of
 
 
 def compile_test(kind: type) -> Callable[[Any], bool] | None:
@@ -29,12 +29,6 @@ def compile_test(kind: type) -> Callable[[Any], bool] | None:
 
 def _is_plain(value: Any, bases: tuple[type, ...]) -> bool:
     return isinstance(value, bases) and not records.extra_attributes(value)
-
-
-def _interchangeable_classes(kind: type) -> tuple[type, ...]:
-    """Return the classes whose values can equal those of a class."""
-    base = base_of(kind) or kind
-    return next((family for family in (MAPPINGS, SETS) if base in family), (base,))
 
 
 def _all_of(*conditions: str) -> str:
@@ -105,7 +99,7 @@ class _Compiler:
             members = hints.arguments_of(hint)
             return _all_of(*(self._member_condition(member, source) for member in members))
         if kind in hints.CONTAINERS:
-            bases = self._name(_interchangeable_classes(kind))
+            bases = self._name(interchangeable_classes(kind))
             is_plain = f"type({source}) is {self._name(kind)} or is_plain({source}, {bases})"
             return _all_of(is_plain, self._items_condition(hint, source))
         if _is_record(kind):
@@ -120,7 +114,7 @@ class _Compiler:
         condition = self._condition(member, source)
         kind = hints.class_of(member)
         if condition and (kind in (*hints.CONTAINERS, UUID) or _is_record(kind)):
-            bases = self._name(_interchangeable_classes(kind))
+            bases = self._name(interchangeable_classes(kind))
             return f"not isinstance({source}, {bases}) or ({condition})"
         return condition
 

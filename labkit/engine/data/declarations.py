@@ -17,7 +17,7 @@ from typing import Any, NoReturn
 import msgspec
 
 from labkit.engine.data import records, values
-from labkit.engine.data.definition import MAPPINGS, SCALARS, SETS
+from labkit.engine.data.definition import MAPPINGS, SCALARS, SETS, interchangeable_classes
 from labkit.engine.data.given_names import judged_name
 from labkit.engine.data.hints import (
     CONTAINERS,
@@ -96,15 +96,10 @@ def copier(hint: Any, enclosing: dict[Any, Copier] | None = None) -> Copier:
 
 def _copy_as(kind: type, value: Any, copy: Copier, convert: Copier) -> Any:
     """Copy a value of another class than its field declares. A frozendict can fill a dict."""
-    if kind in _equal_classes(value):
+    if kind in interchangeable_classes(type(value)):
         # The first copy refuses a value that would lose an attribute.
         return copy(kind(values.copy(value)))
     return convert(value)
-
-
-def _equal_classes(value: Any) -> tuple[type, ...]:
-    """Return the classes of the mappings or the sets that can equal a value."""
-    return next((family for family in (MAPPINGS, SETS) if isinstance(value, family)), ())
 
 
 @cache
@@ -201,7 +196,7 @@ def _union_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
             if kind in copiers:
                 return copiers[kind](value)
         for kind, copy in copiers.items():
-            if _stands_for(type(value), kind) or kind in _equal_classes(value):
+            if _stands_for(type(value), kind) or kind in interchangeable_classes(type(value)):
                 return copy(value)
         return convert(value)
 

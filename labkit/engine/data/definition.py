@@ -60,6 +60,12 @@ def base_of(kind: type) -> Any:
     return next((base for base in COLLECTIONS if issubclass(kind, base)), None)
 
 
+def interchangeable_classes(kind: type) -> tuple[type, ...]:
+    """Return the classes whose values can equal those of a class, as a frozenset equals a set."""
+    base = base_of(kind) or kind
+    return next((family for family in (MAPPINGS, SETS) if base in family), (base,))
+
+
 @records.cached_by_class
 def shape_of(kind: type) -> Shape | None:
     """Return the shape of a class's values, or None if they are not data."""

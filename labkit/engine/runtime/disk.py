@@ -10,7 +10,7 @@ from sys import _getframe
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.data import values
-from labkit.engine.data.values import SCALARS
+from labkit.engine.data.definition import SCALARS
 from labkit.engine.runtime import lost_writes
 from labkit.errors import LabkitError
 

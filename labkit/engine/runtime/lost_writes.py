@@ -20,7 +20,7 @@ from itertools import chain
 from types import CodeType, FrameType
 from typing import Any, NamedTuple
 
-from labkit.engine.data.values import SCALARS
+from labkit.engine.data.definition import SCALARS
 from labkit.engine.runtime.contents import Contents
 from labkit.engine.runtime.result_uses import Action, Bytecode, Use, returns_self
 from labkit.errors import LabkitError
