@@ -1,14 +1,16 @@
 """The trace, the rules and the debugger show only what a node holds."""
 
 from builtins import frozendict, sentinel
-from collections import ChainMap, UserDict
+from collections import ChainMap, OrderedDict, UserDict
 from collections.abc import Mapping
+from functools import partial
 from types import MappingProxyType
 
 import pytest
 
 from labkit import Cluster, Node
 from labkit.engine.data.freezing import freeze
+from labkit.engine.data.snapshots import deep_snapshot
 from labkit.engine.data.values import plain
 from labkit.explore.searches import pickling
 from labkit.tracing.contents import is_mutable, item_of
@@ -46,6 +48,18 @@ def test_a_mapping_is_recorded_with_its_values_as_they_change(wrap):
 
 def test_a_view_of_a_dict_is_shown_as_it_changes():
     assert shown(run_with(dict.values)) == [[[]], [[1]]]
+    assert shown(run_with(dict.items)) == [[["n1", []]], [["n1", [1]]]]
+
+
+@pytest.mark.parametrize("kind", [dict, OrderedDict])
+@pytest.mark.parametrize("view", ["keys", "values", "items"])
+def test_the_snapshot_of_a_view_is_current_until_its_dict_changes(kind, view):
+    table = kind(a=1)
+    for change in (partial(table.update, b=2), partial(table.pop, "a"), table.clear):
+        snapshot = deep_snapshot("held", getattr(table, view)(), {})
+        assert snapshot.is_current()
+        change()
+        assert not snapshot.is_current()
 
 
 def test_the_trace_looks_nothing_up_in_a_mapping_of_the_programs():
