@@ -125,5 +125,5 @@ def test_a_direct_change_to_the_disk_is_reported_at_its_line():
     found = violations('self.disk["store"] = vars(self.store)', line, "server")
     assert found
     for violation in found:
-        assert "changes only a copy of self.disk['store']" in str(violation)
+        assert "changes only the default for self.disk['store']" in str(violation)
         assert line in str(violation)

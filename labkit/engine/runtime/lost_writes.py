@@ -66,6 +66,7 @@ class _Watch(NamedTuple):
     """A copy of a key's value that is in use, and what tells whether a change to it is lost."""
 
     key: Any
+    stored: Mapping[Any, Any]
     is_lost: Callable[[], bool]
 
 
@@ -143,8 +144,8 @@ def _check_uses(
         own_methods = _own_methods(use, contents)
         if _always_changes(use) and not own_methods:
             if is_reader:
-                raise _lost_write(key)
-            _watch_until(frame, use.offset, _Watch(key, is_lost=lambda: True))
+                raise _lost_write(key, stored)
+            _watch_until(frame, use.offset, _Watch(key, stored, is_lost=lambda: True))
         # After `state = self.disk["state"].merge(other)`, the program may hold the changed value.
         elif use.is_statement or not any(map(returns_self, own_methods)):
             _watch_until(frame, use.next_offset, _watch_for_change(key, contents, stored))
@@ -179,13 +180,16 @@ def _own_methods(use: Use, contents: Contents) -> list[CodeType]:
 def _watch_for_change(key: Any, contents: Contents, stored: Mapping[Any, Any]) -> _Watch:
     old_value = stored.get(key)
     # A method that is given the disk may write the value back itself.
-    return _Watch(key, is_lost=lambda: stored.get(key) is old_value and contents.have_changed())
+    return _Watch(
+        key, stored, is_lost=lambda: stored.get(key) is old_value and contents.have_changed()
+    )
 
 
-def _lost_write(key: Any) -> LabkitError:
+def _lost_write(key: Any, stored: Mapping[Any, Any]) -> LabkitError:
     place = f"self.disk[{key!r}]"
+    changed = f"a copy of {place}" if key in stored else f"the default for {place}"
     return LabkitError(
-        f"this line changes only a copy of {place}, so the change would be lost. Read the value "
+        f"this line changes only {changed}, so the change would not reach the disk. Read the value "
         f"into a variable, change the variable, and write it back with `{place} = variable`"
     )
 
@@ -211,7 +215,7 @@ def _end_watch(code: CodeType, offset: int) -> object:
         return sys.monitoring.DISABLE  # This instruction runs at full speed from now on.
     watch = watches.pop(id(sys._getframe(1)), None)
     if watch is not None and watch.is_lost():
-        raise _lost_write(watch.key)
+        raise _lost_write(watch.key, watch.stored)
     return None
 
 

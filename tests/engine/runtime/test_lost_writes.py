@@ -151,6 +151,7 @@ self.disk["entries"][-1].acks.add(x)
 self.disk.get("log", []).append(x)
 self.disk.get("new", []).append(x)
 self.disk.get("new", default={})[x] = 1
+self.kept = []; self.disk.get("new", self.kept).append(x)
 self.disk.get("s").get("new", []).append(x)
 (self.disk.get("new") or []).append(x)
 (self.disk["log"] if x else []).append(x)
@@ -242,7 +243,8 @@ def errors_of(source: str) -> list[dict[str, str]]:
 def test_a_direct_change_is_refused_at_its_line(line: str) -> None:
     source = program(line)
     (error,) = errors_of(source)
-    assert error["error"].startswith("LabkitError: this line changes only a copy of self.disk[")
+    changed = "the default for" if 'disk.get("new"' in line else "a copy of"
+    assert error["error"].startswith(f"LabkitError: this line changes only {changed} self.disk[")
     assert "write it back with `self.disk[" in error["error"]
     assert error["where"].startswith(f"line {len(source.splitlines())},")
 
