@@ -54,7 +54,7 @@ def decoder(hint: Any) -> Callable[[bytes], Any]:
     if not _declares_set(hint):
         return decode
     # The order of a decoded set depends on how often it has been encoded. That of a copy does not.
-    return lambda encoded: values.copy(decode(encoded))
+    return lambda encoded: values.copy(decode(encoded), is_accepted=True)
 
 
 def copier(hint: Any, enclosing: dict[Any, Copier] | None = None) -> Copier:
@@ -157,7 +157,7 @@ def _copy_anything(value: Any) -> Any:
             copy[key_copy] = item if type(item) in SCALARS else _copy_anything(item)
         return copy
     # The first copy may share messages with the cache of `values`. A copy of that shares nothing.
-    return values.copy(values.copy(value))
+    return values.copy(values.copy(value), is_accepted=True)
 
 
 def _container_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
+from functools import partial
 from operator import eq
 from typing import Any, NamedTuple
 
-from labkit.engine.data import records
+from labkit.engine.data import columns, records
 from labkit.engine.data.definition import COLLECTIONS, MAPPINGS, SETS, Sentinel, base_of, shape_of
 
 _ABSENT: Any = object()
@@ -25,13 +26,22 @@ class Loss(NamedTuple):
     Attributes:
         path: The expression for the part.
         owner: If the part is an attribute but not a field, the class of the object that has it.
+        classes: If the part's own `__eq__` rejects a copy of another class, the two classes.
     """
 
     path: str
     owner: type | None = None
+    classes: tuple[type, type] | None = None
 
     def explain(self) -> str:
         """Say what is lost, and what to do about it."""
+        if self.classes is not None:
+            name, copy_name = (kind.__name__ for kind in self.classes)
+            return (
+                f"{self.path} would not equal its copy, because the copy of a {name} is a "
+                f"{copy_name}, and `{name}.__eq__` tells the two apart. Use a plain {copy_name}, "
+                "or a dataclass that has one as a field"
+            )
         if self.owner is None:
             return (
                 f"{self.path} would be different in a copy. If its class has a `__post_init__`, "
@@ -50,8 +60,15 @@ class Loss(NamedTuple):
         )
 
 
+def is_complete(original: Any, copy: Any) -> bool:
+    """Return True only if a value is data, and its copy has lost nothing. This is quick."""
+    return columns.match(original, copy, differ=partial(_Comparison().loss, path=""))
+
+
 def first_loss(original: Any, copy: Any, path: str) -> Loss | None:
     """Return the first part of a value that its copy lacks or has changed, if there is one."""
+    if is_complete(original, copy):
+        return None
     return _Comparison().loss(original, copy, path)
 
 
@@ -78,6 +95,9 @@ class _Comparison:
         for suffix, part, part_copy in self._pairs(original, copy):
             if loss := self.loss(part, part_copy, path + suffix):
                 return loss
+        kind: type = type(original)
+        if type(copy) is not kind and records.has_own_equality(kind) and not eq(original, copy):
+            return Loss(path, classes=(kind, type(copy)))
         return None
 
     def _loss_in_attributes(self, original: Any, copy: Any, path: str) -> Loss | None:
@@ -139,8 +159,6 @@ def _have_same_outline(original: Any, copy: Any) -> bool:
     copy_kind: type = type(copy)
     base = base_of(kind)
     if base is not None and shape_of(kind) != "enum":
-        if copy_kind is not kind and records.has_own_equality(kind) and not eq(original, copy):
-            return False
         copy_base = base_of(copy_kind)
         if COLLECTIONS[base] == "sequence":  # A list does not equal a tuple.
             return copy_base is base and len(original) == len(copy)

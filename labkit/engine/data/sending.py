@@ -16,7 +16,7 @@ import msgspec
 from labkit.engine.data import conformance, declarations, values
 from labkit.engine.data.definition import IN_WORDS, SCALARS, SENTINEL_ADVICE, Sentinel
 from labkit.engine.data.hints import parts_of
-from labkit.engine.data.losses import first_loss
+from labkit.engine.data.losses import first_loss, is_complete
 from labkit.engine.data.snapshots import is_same
 from labkit.errors import LabkitError, MessageError
 from labkit.message import MAX_INT, MIN_INT, Message, StandIn, not_a_message
@@ -230,6 +230,8 @@ def _explain_loss(message: Message, copy: Message) -> str | None:
     for field in message.__struct_fields__:
         sent = getattr(message, field)
         received = getattr(copy, field)
+        if is_complete(sent, received):
+            continue
         values.copy(sent)  # msgspec also encodes some values that are not data.
         loss = first_loss(sent, received, field)
         if loss is None:

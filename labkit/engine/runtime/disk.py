@@ -127,7 +127,7 @@ class Disk(MutableMapping[Any, Any]):
             self._check_readable(key)
         value = self._data[key]
         if type(value) not in SCALARS:
-            value = values.copy(value)
+            value = values.copy(value, is_accepted=True)
             lost_writes.check(_getframe(1), key, value, self._data)
         return value
 
@@ -139,7 +139,7 @@ class Disk(MutableMapping[Any, Any]):
         # None may be replaced, as in `(self.disk.get("log") or []).append(entry)`.
         if value is None or type(value) not in SCALARS:
             if key in self._data:
-                value = values.copy(value)
+                value = values.copy(value, is_accepted=True)
             lost_writes.check(_getframe(1), key, value, self._data)
         return value
 
@@ -149,7 +149,7 @@ class Disk(MutableMapping[Any, Any]):
             self[key] = value = default
         else:
             self._check_readable(key)
-            value = values.copy(self._data[key])
+            value = values.copy(self._data[key], is_accepted=True)
         lost_writes.check(_getframe(1), key, value, self._data)
         return value
 

@@ -5,6 +5,7 @@ import collections
 import dataclasses
 import functools
 import random
+import time
 from builtins import frozendict, sentinel
 from datetime import UTC, datetime
 from typing import Any
@@ -15,6 +16,7 @@ import pytest
 
 from labkit import Cluster, LabkitError, Message, Node
 from labkit.engine.data import values as plain_data
+from labkit.engine.data.losses import is_complete
 from labkit.engine.data.sending import by_value
 from labkit.engine.network.corruption import alter, mix
 
@@ -202,6 +204,84 @@ def test_the_field_of_a_dataclass_that_is_also_a_collection_is_not_dropped(base,
     for hint in (Any, base):
         with pytest.raises(LabkitError, match=words):
             by_value(msgspec.defstruct("Sync", [("log", hint)], bases=(Message,))(kind("n1")))
+
+
+@dataclasses.dataclass
+class Indexed:
+    term: int
+
+    def __post_init__(self):
+        self.index = (self.term, [Leaf(self.term)], {"leaf": Leaf(0)}, {self.term})
+        self.votes = Votes(self)
+
+
+class Replicate(Message):
+    entries: list[Indexed]
+
+
+@pytest.mark.parametrize("copy", [plain_data.copy, by_value])
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda entry: setattr(entry, "term", 9),
+        lambda entry: setattr(entry, "index", list(entry.index)),
+        lambda entry: setattr(entry, "note", None),
+        lambda entry: setattr(entry, "note", object()),
+        lambda entry: entry.votes.voters.append("n1"),
+        lambda entry: setattr(entry.index[1][0], "note", None),
+        lambda entry: entry.index[1][0]._notes.append("new"),
+        lambda entry: entry.index[2]["leaf"]._notes.append("new"),
+        lambda entry: entry.index[2].update(other=entry.index[2].pop("leaf")),
+        lambda entry: entry.index[3].symmetric_difference_update({entry.term, 9}),
+    ],
+)
+def test_a_change_to_one_derived_attribute_in_a_log_is_refused(copy, change):
+    sent = Replicate([Indexed(term) for term in range(5)])
+    assert is_complete(sent, copy(sent))
+    change(sent.entries[3])
+    with pytest.raises(LabkitError, match=r"entries\[3\]\.\w+ is not a field of Indexed"):
+        copy(sent)
+
+
+def test_a_default_that_is_not_data_is_refused_although_the_copy_has_it_too():
+    class Patch(Message):
+        value: int | msgspec.UnsetType = msgspec.UNSET
+
+    with pytest.raises(LabkitError, match="only data can be stored or sent"):
+        by_value(Patch())
+
+
+def test_reading_the_disk_does_not_refuse_what_a_write_has_accepted():
+    @dataclasses.dataclass
+    class Lease:
+        owner: str
+
+        def __post_init__(self):
+            self.created = time.time()
+
+    class Holder(Node):
+        async def start(self):
+            self.disk["lease"] = Lease("n1")
+            await self.sleep(1.0)
+            leases = [self.disk["lease"], self.disk.get("lease"), self.disk.setdefault("lease")]
+            self.owners = [lease.owner for lease in leases]
+
+    cluster = Cluster(Holder, size=1)
+    cluster.run(2.0)
+    assert cluster.nodes["n1"].owners == ["n1"] * 3
+
+
+def test_a_dict_that_equals_only_its_own_class_is_refused_for_that_reason():
+    class Clock(dict):
+        def __eq__(self, other):
+            return isinstance(other, Clock) and dict(self) == dict(other)
+
+    words = r"clock would not equal its copy, because the copy of a Clock is a dict, and `Clock"
+    with pytest.raises(LabkitError, match=words):
+        plain_data.copy(Clock(n1=1), "clock")
+    for hint in (Any, dict, dict[str, int]):
+        with pytest.raises(LabkitError, match=words):
+            by_value(msgspec.defstruct("Sync", [("clock", hint)], bases=(Message,))(Clock(n1=1)))
 
 
 def test_an_attribute_is_refused_although_its_message_was_stored_before():
