@@ -16,7 +16,7 @@ from labkit.cluster.memory.cluster_memory import on_new_cluster
 from labkit.cluster.memory.separation import SeparateBoots
 from labkit.cluster.memory.shared_variables import Saved, SharedVariable
 from labkit.cluster.memory.variables import name_variables
-from labkit.cluster.memory.watch import Watch, Watches
+from labkit.cluster.memory.watch import VariableWatch, Watches
 from labkit.engine.trace.trace import Trace
 from labkit.explore.runs.sharing import Sharing, names_of, sharing_through, uncopyable_among
 
@@ -45,7 +45,7 @@ class TaskWatch:
 
     def note(self, own_code: Sequence[str]) -> str:
         """Name the variables in the learner's code that have changed, or return ""."""
-        names = name_variables((each.place.variable for each in self._watches.suspects()), own_code)
+        names = name_variables((each.place.path for each in self._watches.suspects()), own_code)
         return names and (
             f"Your code has changed state that all nodes and runs share: {names}. To give each "
             "node its own, create it in `start`, as an attribute of `self`."
@@ -112,7 +112,7 @@ class _SeparateClusters:
             return Sharing(f"the nodes change {names_of(unforeseen)}, which they all share")
         return uncopyable_among({variable: self.latest[variable] for variable in changed})
 
-    def _save(self, watch: Watch, starts: dict[SharedVariable, Saved]) -> None:
+    def _save(self, watch: VariableWatch, starts: dict[SharedVariable, Saved]) -> None:
         # The nodes change only their copies, so any other change is a setting of the check's.
         watch.look()
         for variable, start in watch.starts.items():

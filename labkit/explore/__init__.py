@@ -219,6 +219,7 @@ def explore(
                 seed=seed,
                 workers=workers,
             )
+    sharing.watches.leave()
     last_failure.remember(report.counterexample)
     report = replace(report, remarks=(*limitations(), *report.remarks))
 

@@ -20,7 +20,7 @@ from labkit.cluster.memory.shared_variables import unwritten_value
 from labkit.cluster.memory.swapping import LendingSwap, inherits
 from labkit.cluster.memory.variables import MAX_DEPTH, ClassScope
 from labkit.engine.data.changes import Inherited
-from labkit.engine.data.values import SCALARS
+from labkit.engine.data.definition import SCALARS
 from labkit.node import Node
 
 _COLLECTIONS = (list, dict, set, deque)
@@ -108,7 +108,7 @@ class ClassBodies:
     def __init__(self, program: Program, places: list[Place]):
         self._program = program
         self._copies_by_id: dict[int, Any] = {}
-        self._copies = {place: self._copy(unwritten_value(place)) for place in places}
+        self._copies = {place: self._copy(unwritten_value(place, program)) for place in places}
         swapped = [place for place in places if place.name in program.names_through_class]
         values = [self._copies.pop(place) for place in swapped]
         self.context = LendingSwap(swapped, values) if swapped else None

@@ -32,7 +32,7 @@ from labkit.cluster.memory.variables import (
     Scope,
     Variable,
     is_cache,
-    is_data,
+    is_stored_value,
     is_stream,
 )
 from labkit.cluster.usage import SELF, SOME_CLASS, depths_of_changes, usage_of
@@ -63,7 +63,7 @@ class Place(NamedTuple):
         return id(self.scope.container_of(self.name)), self.name
 
     @property
-    def variable(self) -> Variable:
+    def path(self) -> Variable:
         """The variable's name, after that of its class or function."""
         owner: str = getattr(self.scope.holder, "__qualname__", "")
         return (*owner.rpartition("<locals>.")[-1].split("."), self.name)
@@ -75,6 +75,7 @@ class Program:
     Attributes:
         classes: The user's classes.
         namespaces: The globals of its functions.
+        code: The code of its functions, which is equal if a cell has merely been run again.
         names: All globals and attributes that the code names.
         names_assigned_through_self: The attributes that the code assigns, as in `self.log = []`.
         names_through_class: The attributes that it uses as in `Server.log` or `type(self).log`.
@@ -99,6 +100,7 @@ class Program:
         self._definitions = list(self._scopes.values())
         self._owners = {holder_id: (str(holder_id),) for holder_id in self._scopes}
         self._globals: dict[Place, None] = {}
+        self.code = frozenset(function.__code__ for function in functions)
         self.names = {name for each in functions for name in usage_of(each.__code__).names}
         self._module_scopes = [
             self._scope_of_globals(vars(module)) for module in filter(_is_own_module, values)
@@ -211,7 +213,9 @@ class Program:
         if subject == SOME_CLASS:
             return classes
         # The subject may be anything, so take those that have such a variable, and their heirs.
-        classes = [scope for scope in classes if is_data(getattr(scope.holder, name, ABSENT))]
+        classes = [
+            scope for scope in classes if is_stored_value(getattr(scope.holder, name, ABSENT))
+        ]
         return classes + [scope for scope in self._module_scopes if name in scope.holder]
 
 

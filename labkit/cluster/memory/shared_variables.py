@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 from dataclasses import dataclass, replace
+from types import CodeType
 from typing import Any
 
 from labkit.cluster.memory.copies import Pickled
@@ -32,9 +33,9 @@ class Saved:
         problem: Why it cannot be copied.
     """
 
-    def __init__(self, value: Any, program: Program):
+    def __init__(self, value: Any, program: Program, known_hash: int | None = None):
         self.object = value
-        self.hash = program.hasher().hash(value)
+        self.hash = program.hasher().hash(value) if known_hash is None else known_hash
         self.problem = ""
         self.pickled: Pickled | None = None
         variables = {id(place.value) for place in program.changeable} - {id(value)}
@@ -50,8 +51,9 @@ class Saved:
 
     def or_newer(self, value: Any, program: Program) -> Saved:
         """Return this if it is the present state of a value, and otherwise that state."""
-        is_current = value is self.object and program.hasher().hash(value) == self.hash
-        return self if is_current else Saved(value, program)
+        present_hash = program.hasher().hash(value)
+        is_current = value is self.object and present_hash == self.hash
+        return self if is_current else Saved(value, program, present_hash)
 
 
 @dataclass(eq=False)
@@ -63,12 +65,25 @@ class SharedVariable:
         earliest: The value that it had before the first cluster which could reach it.
         is_written: Whether a node is known to change it.
         is_read: Whether a node has also been seen to learn something through it.
+        code: The `Program.code` of which those two are known.
+        was_written: Whether nodes with other code have changed the variable.
+        left_hash: The hash of its value at the end of the last search that changed it.
     """
 
     place: Place
     earliest: Saved
     is_written: bool = False
     is_read: bool = False
+    code: frozenset[CodeType] = frozenset()
+    was_written: bool = False
+    left_hash: int | None = None
+
+    def turn_to(self, program: Program) -> None:
+        """Forget what is known of other code's nodes. An edit may have repaired them."""
+        if self.code != program.code:
+            self.was_written |= self.is_written
+            self.is_written = self.is_read = False
+            self.code = program.code
 
 
 def shared_variables(program: Program) -> list[SharedVariable]:
@@ -79,25 +94,26 @@ def shared_variables(program: Program) -> list[SharedVariable]:
 def add_variable(place: Place, earlier_value: Any, program: Program) -> SharedVariable:
     """Remember a variable that was assigned although no code names it, as by `setattr`."""
     program.add_assigned(place)
-    return _remember(SharedVariable(place, Saved(earlier_value, program)))
+    return _remember(SharedVariable(place, Saved(earlier_value, program), code=program.code))
 
 
 def recall_assignments(program: Program) -> None:
     """Tell a program of its variables that nodes are known to change, whatever its code says."""
     for variable in _variables.values():
-        place = program.place_like(variable.place) if variable.is_written else None
+        is_known = variable.is_written and variable.code == program.code
+        place = program.place_like(variable.place) if is_known else None
         if place and all(place.key != other.key for other in program.changeable):
             program.add_assigned(place)
 
 
-def unwritten_value(place: Place) -> Any:
+def unwritten_value(place: Place, program: Program) -> Any:
     """Return a variable's value, without what the nodes of a search have left in it."""
     variable = _variables.get(place.key)
-    if variable and variable.is_written and variable.earliest.object is place.value:
-        pickled = variable.earliest.pickled
-        if pickled is not None:
-            return pickled.copy(lambda reference: reference)
-    return place.value
+    if variable is None or variable.left_hash is None or variable.earliest.pickled is None:
+        return place.value
+    if variable.left_hash != program.hasher().hash(place.value):  # A script has set it since.
+        return place.value
+    return variable.earliest.pickled.copy(lambda reference: reference)
 
 
 def _variable_at(place: Place, program: Program) -> SharedVariable:

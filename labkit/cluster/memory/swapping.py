@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from labkit.cluster.memory.variables import Scope, is_data
+from labkit.cluster.memory.variables import Scope, is_stored_value
 
 
 class Swap:
@@ -68,7 +68,7 @@ class LendingSwap(Swap):
             (vars(node), name, value)
             for (scope, name), value in zip(self._places, self.values, strict=True)
             for node in self.nodes
-            if inherits(node, scope, name) and name not in vars(node) and is_data(value)
+            if inherits(node, scope, name) and name not in vars(node) and is_stored_value(value)
         ]
         for attributes, name, value in self._lent:
             attributes[name] = value

@@ -354,7 +354,7 @@ class Hasher:
         return [data]
 
 
-def is_data(value: object) -> bool:
+def is_stored_value(value: object) -> bool:
     """Return whether a class attribute exists, and is no method, property or slot."""
     return value is not ABSENT and not hasattr(type(value), "__get__")
 

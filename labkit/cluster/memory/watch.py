@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from itertools import chain
 from operator import is_
 
@@ -14,20 +16,21 @@ from labkit.cluster.memory.shared_variables import (
     recall_assignments,
     shared_variables,
 )
+from labkit.cluster.memory.swapping import exchange
 from labkit.cluster.memory.variables import ABSENT, LAZY_IMPORT
 
 # A factory may define new classes for each cluster. A model has no more layouts than this.
 _MAX_PROGRAMS = 16
 
 
-class Watch:
+class VariableWatch:
     """Watches the variables of the program of some node classes, which are about to run.
 
     Attributes:
         classes: The node classes.
         program: The code of those classes.
         starts: The variables that the nodes may change, with their values when the watch began.
-        changed: The variables that have changed since.
+        changed: The variables that have changed since, unless they were known to be written.
         cost: The `Hasher.work` of the last look.
     """
 
@@ -39,6 +42,8 @@ class Watch:
             variable: variable.earliest.or_newer(variable.place.value, program)
             for variable in shared_variables(program)
         }
+        for variable in self.starts:
+            variable.turn_to(program)
         self.changed: set[SharedVariable] = set()
         self.cost = 0
         self._bindings = program.bindings()
@@ -55,6 +60,21 @@ class Watch:
         """The variables that earlier nodes, or else a cell, had changed when the watch began."""
         return [each for each, saved in self.starts.items() if saved.hash != each.earliest.hash]
 
+    @property
+    def doubts(self) -> list[SharedVariable]:
+        """The `leftovers` of nodes with other code, which these nodes are not known to change."""
+        return [each for each in self.leftovers if each.was_written and not each.is_written]
+
+    @contextmanager
+    def restoring(self) -> Iterator[None]:
+        """Return a context after which the variables have their objects again, come what may."""
+        places = [variable.place for variable in self.starts]
+        values = [place.value for place in places]
+        try:
+            yield
+        finally:
+            exchange(places, values)
+
     def look(self) -> None:
         """Update `changed`."""
         seen = list(chain.from_iterable(self._views))
@@ -63,7 +83,8 @@ class Watch:
             self._add_assigned_variables()
         hasher = self.program.hasher()
         for variable, saved in self.starts.items():
-            if variable not in self.changed and hasher.hash(variable.place.value) != saved.hash:
+            is_suspect = variable.is_written or variable in self.changed
+            if not is_suspect and hasher.hash(variable.place.value) != saved.hash:
                 self.changed.add(variable)
         self.cost = hasher.work
 
@@ -81,15 +102,15 @@ class Watch:
         self._bindings = bindings
 
 
-class Watches(dict[tuple[type, ...], Watch]):
+class Watches(dict[tuple[type, ...], VariableWatch]):
     """The watches of several programs, by their node classes."""
 
-    def of(self, memory: ClusterMemory) -> Watch:
+    def of(self, memory: ClusterMemory) -> VariableWatch:
         """Return the watch of a new cluster's program, and begin it if need be."""
         if memory.classes not in self:
             if len(self) == _MAX_PROGRAMS:
                 del self[next(iter(self))]
-            self[memory.classes] = Watch(memory.classes)
+            self[memory.classes] = VariableWatch(memory.classes)
         watch = self[memory.classes]
         memory.program = watch.program
         return watch
@@ -99,3 +120,10 @@ class Watches(dict[tuple[type, ...], Watch]):
         for watch in self.values():
             watch.look()
         return [variable for watch in self.values() for variable in watch.suspects]
+
+    def leave(self) -> None:
+        """Note what a search has left in the attributes of classes, for `unwritten_value`."""
+        for watch in self.values():
+            for variable in watch.suspects:
+                if isinstance(variable.place.scope.holder, type):
+                    variable.left_hash = watch.program.hasher().hash(variable.place.value)

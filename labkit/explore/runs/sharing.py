@@ -26,7 +26,7 @@ from labkit.cluster.memory.separation import SeparateBoots, Starts, copies_of
 from labkit.cluster.memory.shared_variables import Saved, SharedVariable
 from labkit.cluster.memory.swapping import Swap
 from labkit.cluster.memory.variables import name_variables
-from labkit.cluster.memory.watch import Watch, Watches
+from labkit.cluster.memory.watch import VariableWatch, Watches
 from labkit.engine.stdlib.quiet import quietly
 from labkit.errors import LabkitError
 from labkit.explore.runs.experiment import Experiment, Plan, Run
@@ -66,7 +66,7 @@ class Sharing(NamedTuple):
 
 def names_of(variables: Iterable[SharedVariable]) -> str:
     """Name the first few of some variables."""
-    return name_variables(each.place.variable for each in variables) or "a variable"
+    return name_variables(each.place.path for each in variables) or "a variable"
 
 
 def sharing_through(variables: Collection[SharedVariable]) -> Sharing:
@@ -111,8 +111,8 @@ class SharingCheck:
         self.found: Sharing | None = None
         self.watches = Watches()
         self._first_seed = first_seed
-        self._latest_watch: Watch | None = None
-        self._unchecked: list[tuple[Run, Watch]] = []
+        self._latest_watch: VariableWatch | None = None
+        self._unchecked: list[tuple[Run, VariableWatch]] = []
         self._unchecked_events = 0
 
     def __reduce__(self) -> tuple[type[SharingCheck], tuple[Experiment, int]]:
@@ -141,10 +141,9 @@ class SharingCheck:
         for watch in {watch for _, watch in self._unchecked}:
             watch.look()
         for run, watch in self._unchecked:
-            if self._is_probe(run) and self.found is None:
-                _probe(watch, partial(self._is_alike, run, watch))
-            if watch.suspects and self.found is None:
-                self.found = self._compare(run, watch)
+            if watch.starts and self.found is None:
+                with watch.restoring():  # An interrupt may come in the middle of a swap.
+                    self.found = self._check(run, watch)
         self._unchecked = []
         self._unchecked_events = 0
 
@@ -153,17 +152,31 @@ class SharingCheck:
         for watch in self.watches.values():
             for seed in range(FIRST_PROBES):
                 make_run = partial(short_runs.repeat, Plan(seed), watch=nullcontext)
-                _probe(watch, partial(_separately, make_run, watch))
+                with watch.restoring():
+                    _probe(watch, partial(_separately, make_run, watch))
+
+    def try_runs(self, short_runs: Experiment) -> Sharing | None:
+        """Return what a few runs of another experiment with the same program show."""
+        check = SharingCheck(short_runs)
+        check.watches = self.watches
+        for seed in range(FIRST_PROBES):
+            check.run(Plan(seed))
+        return check.found
 
     def _add(self, cluster: Cluster) -> None:
         if cluster.memory.classes:  # A lab looks after its variables itself.
             self._latest_watch = self.watches.of(cluster.memory)
 
+    def _check(self, run: Run, watch: VariableWatch) -> Sharing | None:
+        if self._is_probe(run) or watch.doubts:
+            _probe(watch, partial(self._is_alike, run, watch))
+        return self._compare(run, watch) if watch.suspects else None
+
     def _is_probe(self, run: Run) -> bool:
         number = run.plan.seed - self._first_seed
         return number < FIRST_PROBES or number % RUNS_PER_PROBE == 0
 
-    def _compare(self, run: Run, watch: Watch) -> Sharing | None:
+    def _compare(self, run: Run, watch: VariableWatch) -> Sharing | None:
         """Return a finding if a run depends on the variables that may have changed in it."""
         starts = {variable: watch.starts[variable] for variable in watch.suspects}
         leftovers = {each: each.earliest for each in watch.leftovers if each.is_written}
@@ -192,7 +205,7 @@ class SharingCheck:
                 return sharing
         return None
 
-    def _compare_from(self, plan: Plan, watch: Watch, starts: Starts) -> Sharing | None:
+    def _compare_from(self, plan: Plan, watch: VariableWatch, starts: Starts) -> Sharing | None:
         """Make a run with one shared copy of some variables, and compare that run."""
         with suppress(LabkitError):  # The workload may not work with these values.
             with _shared_copies(starts), on_new_cluster(lambda cluster: None):
@@ -202,13 +215,13 @@ class SharingCheck:
                 return self._blame(run, watch, set_up)
         return None
 
-    def _set_up(self, plan: Plan, watch: Watch, starts: Starts) -> Starts:
+    def _set_up(self, plan: Plan, watch: VariableWatch, starts: Starts) -> Starts:
         """Return what the workload alone makes of some variables."""
         with _shared_copies(starts):
             _separately(partial(self.experiment.repeat, plan, watch=nullcontext), watch, starts)
             return {each: Saved(each.place.value, watch.program) for each in starts}
 
-    def _blame(self, run: Run, watch: Watch, starts: Starts) -> Sharing:
+    def _blame(self, run: Run, watch: VariableWatch, starts: Starts) -> Sharing:
         """Name the variables that a run depends on. A log beside them is harmless."""
         replay = partial(self._replay_inputs, run)
         all_separate = _separately(replay, watch, starts)
@@ -223,7 +236,7 @@ class SharingCheck:
             variable.is_read = variable.is_written
         return sharing_through(channels)
 
-    def _is_alike(self, run: Run, watch: Watch, starts: Starts) -> bool:
+    def _is_alike(self, run: Run, watch: VariableWatch, starts: Starts) -> bool:
         """Return whether a run is the same with a copy of some variables for each boot."""
         # The workload may read a log, which stays empty with copies. So its inputs are replayed
         # without it. But they are not all that it did if it has called a node's method directly.
@@ -231,7 +244,7 @@ class SharingCheck:
         for make_run in (partial(self._replay_inputs, run), repeat_workload):
             boots = _separately(make_run, watch, starts)
             if boots is not None and boots.is_like(run.trace):
-                return not boots.attributes or self._still_passes(run, watch, starts, boots)
+                return not boots.attributes or self._has_same_verdict(run, watch, starts, boots)
         return False
 
     def _replay_inputs(self, run: Run) -> None:
@@ -245,20 +258,28 @@ class SharingCheck:
                 repeat_input(cluster, entry)
         run_with_inputs(cluster, origin.inputs, run.seconds, None)
 
-    def _still_passes(self, run: Run, watch: Watch, starts: Starts, boots: SeparateBoots) -> bool:
-        """Return whether a pass stands if each node is seen with its own copy as an attribute.
+    def _has_same_verdict(
+        self, run: Run, watch: VariableWatch, starts: Starts, boots: SeparateBoots
+    ) -> bool:
+        """Return whether a verdict stands if each node is seen with its own copy as an attribute.
 
         Otherwise replicas that nobody reads would agree by being one object.
         """
-        if run.violation is not None or run.undecided or run.ended:
+        is_violated = run.violation is not None
+        if not is_violated and (run.undecided or run.ended):
             return True
-        with quietly(run.plan.seed), suppress(LabkitError):
-            is_whole = not run.plan.is_partial
-            if earliest_violation(boots.trace, self.experiment.rules, is_whole=is_whole) is None:
-                return not self._is_probe(run) or self._asserts_hold(run, watch, starts)
-        return False
+        rules = self.experiment.rules
+        try:
+            with quietly(run.plan.seed):
+                if earliest_violation(boots.trace, rules, is_whole=not run.plan.is_partial):
+                    return is_violated
+        except LabkitError:
+            return is_violated
+        if is_violated or self._is_probe(run):
+            return self._asserts_hold(run, watch, starts) != is_violated
+        return True
 
-    def _asserts_hold(self, run: Run, watch: Watch, starts: Starts) -> bool:
+    def _asserts_hold(self, run: Run, watch: VariableWatch, starts: Starts) -> bool:
         """Return whether the workload's own assertions hold with copies."""
         without_rules = replace(self.experiment, rules=())
         runs: list[Run] = []
@@ -273,17 +294,21 @@ def _shared_copies(starts: Starts) -> Swap:
     return Swap([variable.place for variable in copies], list(copies.values()))
 
 
-def _probe(watch: Watch, run_separately: Callable[[Starts], object]) -> None:
+def _probe(watch: VariableWatch, run_separately: Callable[[Starts], object]) -> None:
     """Find the variables that the nodes change, from their present or their earliest values."""
-    if not all(variable.is_written for variable in watch.starts):
-        run_separately(watch.starts)
+    unwritten = [variable for variable in watch.starts if not variable.is_written]
+    if not unwritten:
+        return
+    starts = {each: each.earliest for each in watch.starts}  # A log may have grown large since.
+    starts |= {each: watch.starts[each] for each in unwritten}
+    run_separately(starts)
     for variable in watch.leftovers:
         if not variable.is_written:
-            run_separately(watch.starts | {variable: variable.earliest})
+            run_separately(starts | {variable: variable.earliest})
 
 
 def _separately(
-    make_run: Callable[[], object], watch: Watch, starts: Starts
+    make_run: Callable[[], object], watch: VariableWatch, starts: Starts
 ) -> SeparateBoots | None:
     """Make a run with copies of some variables, as far as it gets."""
     clusters: list[SeparateBoots] = []
@@ -304,7 +329,7 @@ def _separately(
     return clusters[-1] if clusters else None
 
 
-def _new_variables(program: Program, watch: Watch) -> Starts:
+def _new_variables(program: Program, watch: VariableWatch) -> Starts:
     """Return the variables of a program that a watch does not know, as they are now."""
     known = {variable.place.key for variable in watch.starts}
     places = [place for place in program.changeable if place.key not in known]

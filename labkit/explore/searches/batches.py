@@ -79,8 +79,10 @@ class SeedTask:
     def check_independence(self) -> None:
         """Implement `Task`. A script could not read what nodes log in another process."""
         self.sharing.catch_up()
-        if suspects := self.sharing.watches.suspects():
-            raise Unusable(f"{names_of(suspects)}, outside the nodes, does not stay the same")
+        watches = self.sharing.watches
+        doubts = [variable for watch in watches.values() for variable in watch.doubts]
+        if suspects := [*watches.suspects(), *doubts]:
+            raise Unusable(f"the nodes may change {names_of(suspects)}")
 
 
 # Returns a task in the worker to which it was sent.

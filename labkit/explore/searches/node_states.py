@@ -42,6 +42,10 @@ NO_PARTIAL_SYNC = "a crash within a step loses all unsynced writes"
 ONE_RANDOM_VALUE = "with one choice of the random numbers in public attributes"
 
 
+class NotRepeatable(LabkitError):
+    """A node has behaved differently when its events were repeated."""
+
+
 class InternTable[Value]:
     """Assigns consecutive ids, from 0, to distinct values."""
 
@@ -245,7 +249,7 @@ class NodeStates:
         for event in state.events:
             self._apply_event(harness, event)
         if self._sent_ids(harness) != state.sent:
-            raise LabkitError(
+            raise NotRepeatable(
                 f"{id} behaves differently when the same event is replayed. Does it use state "
                 "from outside the node, such as a global variable or a class attribute?"
             )
@@ -294,7 +298,9 @@ class NodeStates:
         is_new = self.states[index] is state
         if is_new and harness.process is not None:
             watcher = changes.Watcher(harness.process.node, substitute=self._value_for_rules)
-            changes.apply(state.attributes, watcher.changes() or {}, "own")
+            # The data is empty, but has exact values, if all attributes are the class's.
+            if (data := watcher.changes()) is not None:
+                changes.apply(state.attributes, data, "own")
         return Effect(event, index, state.sent)
 
     def _value_for_rules(self, value: Any) -> Any:

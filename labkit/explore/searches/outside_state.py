@@ -10,11 +10,11 @@ from dataclasses import replace
 from typing import Any
 
 from labkit.checkers.histories.verdict import UNKNOWN
-from labkit.errors import LabkitError
 from labkit.explore.runs.properties import name_of
 from labkit.explore.runs.sharing import CURE, Sharing, SharingCheck, names_of
 from labkit.explore.searches.exhaustive import MAX_STEPS_OF_RANDOM_RUN, exhaustive
 from labkit.explore.searches.gaps import Gap
+from labkit.explore.searches.node_states import NotRepeatable
 from labkit.explore.searches.report import Report
 
 _ADVICE = (
@@ -26,10 +26,10 @@ _ADVICE = (
 def without_outside_state(sharing: SharingCheck, **options: Any) -> Report:
     """Search the experiment of a `sharing` check. The `options` are those of `exhaustive`."""
     experiment = sharing.experiment
+    short_runs = replace(experiment, steps=MAX_STEPS_OF_RANDOM_RUN)
     try:
         report = exhaustive(experiment, **options)
-    except LabkitError:
-        # A node that behaves differently in a replay ends the search with an error.
+    except NotRepeatable:
         if not sharing.watches.suspects():
             raise
         report = Report(
@@ -45,13 +45,14 @@ def without_outside_state(sharing: SharingCheck, **options: Any) -> Report:
         )
     else:
         if not report.interrupted:
-            sharing.probe(replace(experiment, rules=(), steps=MAX_STEPS_OF_RANDOM_RUN))
+            sharing.probe(replace(short_runs, rules=()))
 
     changed = sharing.watches.suspects()
     if not changed:
         return report
     found = Sharing(f"the nodes change {names_of(changed)}, which they all share", _ADVICE)
-    if report.counterexample is not None:
+    # With a mere log, a violation is real.
+    if report.counterexample is not None and not sharing.try_runs(short_runs):
         return replace(report, remarks=(str(found), *report.remarks))
-    # Other gaps may be its effects: with what earlier runs have left, a node may do nothing.
-    return replace(report, outcome=UNKNOWN, gaps=(Gap(*found),))
+    # Other gaps may be effects: with what earlier runs have left, a node may do nothing.
+    return replace(report, outcome=UNKNOWN, counterexample=None, gaps=(Gap(*found),))

@@ -86,19 +86,22 @@ def randomized(
 
     counterexample = None
     gaps = []
-    if search.failed is not None:
+    if sharing.found:
+        search.failed = None  # That run may be impossible on separate machines.
+        gaps = [Gap(*sharing.found)]
+    elif search.failed is not None:
         # A single run repeats a seed, which an earlier search has probably reached from 0.
         search_runs = seed + 1 if runs == 1 else search.runs
         counterexample = _counterexample(experiment, result, search_runs, progress)
-    elif search.undecided and not sharing.found:
+    elif search.undecided:
         stopped = f"{len(search.undecided):,} could not be decided"
     else:
-        gaps = [Gap(*sharing.found)] if sharing.found else find_gaps(experiment, coverage)
+        gaps = find_gaps(experiment, coverage)
 
     # A search that has found shared memory stops at once, so it has reached little of the code.
-    remarks = () if gaps and sharing.found else _remarks(experiment, search, coverage)
-    if not interrupted:
-        remarks = (*_doubts(sharing, counterexample, first_runs), *remarks)
+    remarks = () if sharing.found else _remarks(experiment, search, coverage)
+    if not (interrupted or sharing.found):
+        remarks = (*_unrepeatability(experiment, counterexample, first_runs), *remarks)
     return Report(
         outcome=_outcome(search, gaps),
         counterexample=counterexample,
@@ -123,19 +126,17 @@ def _outcome(search: Search, gaps: list[Gap]) -> str:
     return UNKNOWN if search.undecided or gaps else HOLDS
 
 
-def _doubts(
-    sharing: SharingCheck, counterexample: Counterexample | None, first_runs: list[Run]
+def _unrepeatability(
+    experiment: Experiment, counterexample: Counterexample | None, first_runs: list[Run]
 ) -> list[str]:
-    """Return the remark that the runs depend on something outside the nodes, if they do."""
-    if sharing.found:  # Without a counterexample, that is the verdict itself.
-        return [] if counterexample is None else [str(sharing.found)]
+    """Return the remark that the runs cannot be repeated, if they cannot."""
     runs = first_runs
     if counterexample is not None:
         if counterexample.nondeterminism:  # It says so itself.
             return []
         failing_run = counterexample.original or counterexample.run
         runs = [failing_run, *(run for run in first_runs if run is not failing_run)]
-    warning = warning_about_repeating(runs[:REPEATED_RUNS], sharing.experiment)
+    warning = warning_about_repeating(runs[:REPEATED_RUNS], experiment)
     return [warning] if warning else []
 
 

@@ -84,8 +84,8 @@ def retry(experiment: Experiment, plan: Plan, *, runs: int) -> Retrial:
         The first run that fails, if one does, and what was tried.
 
     Raises:
-        LabkitError: The plan has a `Schedule` that the program can no longer follow, or a run
-            passes only with nodes that share memory.
+        LabkitError: The plan has a `Schedule` that the program can no longer follow, or its nodes
+            share memory.
 
     Example:
         >>> from labkit import Node
@@ -149,22 +149,28 @@ def _similar_plans(plan: Plan, count: int) -> list[Plan]:
 
 
 def _first_failure(experiment: Experiment, plans: Sequence[Plan]) -> Attempts:
-    """Make runs until one fails."""
-    unjudged = {}
+    """Make runs until one fails. Raise LabkitError if their nodes share memory."""
     sharing = SharingCheck(experiment)
     with collector_paused(), standard_library.applied(), sharing.watching():
-        for index, plan in enumerate(collecting_garbage(plans)):
-            run = sharing.run(plan)
-            if run.violation is None:
-                if run.undecided:
-                    unjudged[index] = run.undecided.rstrip(".")
-            elif _is_starved(run):
-                unjudged[index] = _STARVED
-            else:
-                return Attempts(run, index + 1, unjudged)
+        attempts = _attempts(sharing, plans)
         sharing.catch_up()
+    sharing.watches.leave()
     if sharing.found:
         raise LabkitError(f"{sharing.found.finding}. {sharing.found.advice}")
+    return attempts
+
+
+def _attempts(sharing: SharingCheck, plans: Sequence[Plan]) -> Attempts:
+    unjudged = {}
+    for index, plan in enumerate(collecting_garbage(plans)):
+        run = sharing.run(plan)
+        if run.violation is None:
+            if run.undecided:
+                unjudged[index] = run.undecided.rstrip(".")
+        elif _is_starved(run):
+            unjudged[index] = _STARVED
+        else:
+            return Attempts(run, index + 1, unjudged)
     return Attempts(None, len(plans), unjudged)
 
 

@@ -217,13 +217,13 @@ def test_a_variable_of_another_module_is_named(monkeypatch):
     assert "`NODES`" in search(Peeking).headline()
 
 
-def test_a_violation_with_shared_memory_names_the_variable():
+def test_a_violation_that_needs_shared_memory_is_not_reported():
     def workload(s):
         s.call("c1", "n1", Put(1))
         assert s.call("c2", "n2", Get()).reply.value is None
 
     report = search(store_in({}), workload)
-    assert report.outcome == "violated" and "its own `data`" in report.text()
+    assert report.outcome == "unknown" and "its own `data`" in report.headline()
 
 
 def test_an_exported_test_does_not_pass_by_sharing():
@@ -344,3 +344,59 @@ def test_workers_do_not_change_what_a_late_write_means(learns):
         report = search(Late, workload, runs=200, workers=2)
     assert report.outcome == ("unknown" if learns else "holds")
     assert learns or set(log) == set(range(151, 200))
+
+
+@pytest.mark.parametrize("strategy", ["auto", "exhaustive"])
+def test_lists_in_a_class_body_do_not_break_an_invariant_by_being_one(strategy):
+    class Receiver(Idle):
+        received = []
+
+        def react(self):
+            self.received.append(1)
+
+    at_most_once = invariant(
+        lambda moment: all(len(node["received"]) < 2 for node in moment.state.values())
+    )
+    script = Script(c1=[("n1", Get()), ("n2", Get())])
+    model = SystemModel(clusters=2, asynchronous=True)
+    assert search(Receiver, script, at_most_once, model, strategy=strategy).outcome == "unknown"
+    Receiver.received[:] = [7]  # A script's own value counts, unlike what a search has left.
+    cluster = Cluster(Receiver, size=1)
+    cluster.client("c1").call("n1", Get())
+    assert cluster.nodes["n1"].received == [7, 1]
+
+
+def test_a_repaired_program_passes_although_its_variable_is_old():
+    initial = {}
+
+    class Aliasing(Idle):
+        def react(self):
+            initial[self.id] = 1
+            self.count = len(initial)
+
+    class Copying(Idle):
+        def react(self):
+            self.count = len(initial | {self.id: 1})
+
+    assert not search(Aliasing)
+    assert search(Copying)
+    script = Script(c1=[("n1", Get())])
+    model = SystemModel(clusters=2, asynchronous=True)
+    assert search(Copying, script, model=model, strategy="exhaustive")
+
+
+def test_an_exhaustive_search_with_a_log_still_reports_violations_and_errors():
+    log = []
+
+    class Logging(Idle):
+        def react(self):
+            log.append(self.id)
+            self.has_reacted = True
+
+    script = Script(c1=[("n1", Get())])
+    model = SystemModel(clusters=1, asynchronous=True)
+    silent = invariant(lambda moment: not moment.state["n1"])
+    broken = invariant(lambda moment: not moment.state["n1"] or 1 / 0)
+    assert search(Logging, script, silent, model, strategy="exhaustive").outcome == "violated"
+    with pytest.raises(LabkitError, match="ZeroDivisionError"):
+        search(Logging, script, broken, model, strategy="exhaustive")
