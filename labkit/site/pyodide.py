@@ -41,11 +41,14 @@ PINNED_VERSIONS = {
 }
 NOT_IN_BROWSER = ("cli", "grade")  # the packages of labkit that a browser cannot use
 FRONTEND_SOURCES = "labkit/view/frontend/"  # a browser needs only the bundles made from them
+PUBLISHING = "labkit/course/publish/"  # only the commands release and hand out a course
 SITE_IN_BROWSER = ("labkit/site/__init__.py", "labkit/site/browser/")  # the rest builds the site
 # Nothing in a kernel imports these.
 UNUSED_FOLDERS = ("IPython/sphinxext/", "IPython/testing/plugin/", "prompt_toolkit/contrib/")
 # IPython highlights only Python, and Pygments' lexers of other languages are a megabyte.
 NEEDED_LEXERS = ("__init__.py", "_mapping.py", "python.py", "special.py")
+# These write other formats than HTML and a terminal's colours.
+UNUSED_FORMATTERS = ("bbcode.py", "groff.py", "img.py", "irc.py", "rtf.py", "svg.py")
 
 Packages = dict[str, dict[str, Any]]  # the entries of a lock file, by name
 
@@ -125,6 +128,8 @@ def _is_needed(path: str) -> bool:
     folder, _, name = path.rpartition("/")
     if folder == "pygments/lexers":
         return name in NEEDED_LEXERS
+    if folder == "pygments/formatters":
+        return name not in UNUSED_FORMATTERS
     # Only an uninstaller reads RECORD, which would list the files that are left out here.
     if name == "RECORD" or name.endswith(".pyi") or path.startswith(UNUSED_FOLDERS):
         return False
@@ -165,10 +170,11 @@ def _with_dependencies(names: Iterable[str], locked: Packages) -> list[str]:
 
 def browser_files() -> dict[str, bytes]:
     """Return the files of the class wheel that a browser needs, by path."""
+    unused_folders = (FRONTEND_SOURCES, PUBLISHING)
     return {
         name: content
         for name, content in wheels.class_files().items()
-        if name.split("/")[1] not in NOT_IN_BROWSER and not name.startswith(FRONTEND_SOURCES)
+        if name.split("/")[1] not in NOT_IN_BROWSER and not name.startswith(unused_folders)
         if not name.startswith("labkit/site/") or name.startswith(SITE_IN_BROWSER)
     }
 

@@ -304,8 +304,8 @@ class Chatterbox(Villager):
 
     def tell(self):
         super().tell()
-        self.told.append(1)
-        if len(self.told) < 20:
+        Chatterbox.told.append(1)
+        if len(Chatterbox.told) < 20:
             self.after(0.1, self.tell)
 """
 

@@ -99,7 +99,7 @@ def add_variable(place: Place, earlier_value: Any, program: Program) -> SharedVa
 
 def recall_assignments(program: Program) -> None:
     """Tell a program of its variables that nodes are known to change, whatever its code says."""
-    for variable in _variables.values():
+    for variable in list(_variables.values()):  # Another thread may add one.
         is_known = variable.is_written and variable.code == program.code
         place = program.place_like(variable.place) if is_known else None
         if place and all(place.key != other.key for other in program.changeable):
@@ -123,7 +123,7 @@ def _variable_at(place: Place, program: Program) -> SharedVariable:
     if variable and (value is variable.earliest.object or place in program.assigned):
         return variable
     if can_change(value):  # Nodes may have reached the object by another name.
-        for other in _variables.values():
+        for other in list(_variables.values()):  # Another thread may add one.
             if other.earliest.object is value:
                 return _remember(replace(other, place=place))
     return _remember(SharedVariable(place, Saved(value, program)))
@@ -132,7 +132,7 @@ def _variable_at(place: Place, program: Program) -> SharedVariable:
 def _remember(variable: SharedVariable) -> SharedVariable:
     _variables[variable.place.key] = variable
     if len(_variables) > _MAX_VARIABLES:
-        del _variables[next(iter(_variables))]
+        _variables.pop(list(_variables)[0], None)  # noqa: RUF015 (Another thread may add one.)
     return variable
 
 

@@ -11,7 +11,6 @@ import inspect
 import marshal
 import random
 import re
-import threading
 import types
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -21,7 +20,7 @@ from functools import cached_property, partial
 from io import BytesIO, IOBase, StringIO
 from itertools import islice
 from operator import length_hint
-from queue import Queue, SimpleQueue
+from queue import Queue
 from types import (
     BuiltinMethodType,
     CellType,
@@ -31,6 +30,7 @@ from types import (
     SimpleNamespace,
 )
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from labkit.engine.trace.descriptions import join_names
 from labkit.message import Message
@@ -310,7 +310,8 @@ class Hasher:
 
     def _contents(self, value: Any) -> Iterable[Any]:
         """Return the values that make up an object's state."""
-        if isinstance(value, Mapping):
+        # With weak keys, it is a cache, such as that of `singledispatch`.
+        if isinstance(value, Mapping) and not isinstance(value, WeakKeyDictionary):
             items = [*self._first_items(value), *self._first_items(value.values())]
             return [len(value), *items, *self._own_attributes(value)]
         if isinstance(value, list | tuple | deque):
@@ -372,9 +373,7 @@ def _hidden_state(value: Any) -> object:
         return [value.func, value.args, value.keywords]
     if isinstance(value, Queue):
         return value.queue
-    if isinstance(value, SimpleQueue):
-        return value.qsize()
-    if isinstance(value, SimpleNamespace | threading.local):
+    if isinstance(value, SimpleNamespace):
         return vars(value)
     if isinstance(value, StringIO | BytesIO):
         return value.tell()

@@ -161,11 +161,12 @@ def test_an_interrupt_at_any_call_leaves_no_patch_behind():
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("strategy", ["auto", "exhaustive"])
 def test_a_search_warns_if_two_runs_with_one_seed_differ(strategy):
-    generator = random.Random(1)
+    hidden = threading.local()  # labkit cannot look inside this
+    hidden.generator = random.Random(1)
 
     class Drawing(Node):
         def start(self):
-            self.number = generator.random()
+            self.number = hidden.generator.random()
 
     report = explore(Drawing, strategy=strategy, runs=3, workers=1, progress=False)
     assert "Two runs with the same seed differ" in report.text()
