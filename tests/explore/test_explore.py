@@ -4,6 +4,7 @@ import signal
 import subprocess
 import sys
 import textwrap
+import threading
 
 import pytest
 
@@ -162,11 +163,12 @@ def test_a_liveness_violation_is_not_shrunk_by_withholding_messages():
 
 @pytest.mark.usefixtures("slow")
 def test_nondeterminism_is_reported_with_the_first_differing_event():
-    timeouts = itertools.count()
+    hidden = threading.local()  # labkit cannot look inside this
+    hidden.timeouts = itertools.count()
 
     class Dice(Forgetful):
         def election_timeout(self):
-            return 0.15 + next(timeouts) / 1e5
+            return 0.15 + next(hidden.timeouts) / 1e5
 
     def calm(trace):
         if len(trace) > 50:
@@ -183,13 +185,14 @@ def test_nondeterminism_is_reported_with_the_first_differing_event():
 
 @pytest.mark.usefixtures("slow")
 def test_nondeterminism_from_a_modified_global_gets_a_hint():
-    votes: list[str] = []
+    hidden = threading.local()
+    hidden.votes = []
 
     class Shared(Forgetful):
         def start(self):
             super().start()
-            votes.append(self.id)
-            self.seen = len(votes)
+            hidden.votes.append(self.id)
+            self.seen = len(hidden.votes)
 
     def calm(trace):
         return (
