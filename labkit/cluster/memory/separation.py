@@ -17,6 +17,8 @@ Starts = dict[SharedVariable, Saved]
 # A change may soon be undone, as in a table of pending requests, so the copies are looked at
 # between steps. Hashing a value of this many pickled bytes takes about as long as one step.
 _BYTES_PER_STEP = 300
+# A long run mostly repeats itself, so the looks move one step further apart after so many steps.
+_STEPS_PER_DELAY = 20
 
 
 def copies_of(starts: Starts) -> dict[SharedVariable, Any]:
@@ -100,6 +102,7 @@ class _Boot:
         size = sum(len(starts[variable].pickled or ()) for variable in self._hashes)
         self._steps_per_look = 1 + size // _BYTES_PER_STEP
         self._steps = 0
+        self._next_look = self._steps_per_look
 
     def look(self) -> None:
         for variable, present_hash in self._hashes_of_unwritten():
@@ -118,7 +121,8 @@ class _Boot:
 
     def _count_step(self) -> None:
         self._steps += 1
-        if self._steps % self._steps_per_look == 0:
+        if self._steps >= self._next_look:
+            self._next_look += self._steps_per_look + self._steps // _STEPS_PER_DELAY
             self.look()
 
     def _hashes_of_unwritten(self) -> Iterator[tuple[SharedVariable, int]]:

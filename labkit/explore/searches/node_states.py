@@ -19,7 +19,6 @@ from labkit.engine.data.envelope import Envelope
 from labkit.engine.data.freezing import NotComparable, attributes_of, freeze
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.timers import Timer
-from labkit.errors import LabkitError
 from labkit.explore.runs.isolated_node import CrashPoint, Harness, NodeSpec
 from labkit.explore.runs.random_choices import (
     EnumeratedRandom,
@@ -28,6 +27,7 @@ from labkit.explore.runs.random_choices import (
     nominal,
     upper_bound,
 )
+from labkit.explore.runs.schedule import NotRepeatable
 
 # The search turns automatic garbage collection off, but discarded processes form cycles. They are
 # collected whenever this many new events have been computed.
@@ -40,10 +40,6 @@ NO_CRASH_IN_FIRST_BOOT = "no crash during a first boot"
 NO_PARTIAL_SYNC = "a crash within a step loses all unsynced writes"
 # A rule sees one typical value for a number from `random()` or `uniform()`.
 ONE_RANDOM_VALUE = "with one choice of the random numbers in public attributes"
-
-
-class NotRepeatable(LabkitError):
-    """A node has behaved differently when its events were repeated."""
 
 
 class InternTable[Value]:

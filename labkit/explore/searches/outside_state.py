@@ -11,10 +11,10 @@ from typing import Any
 
 from labkit.checkers.histories.verdict import UNKNOWN
 from labkit.explore.runs.properties import name_of
+from labkit.explore.runs.schedule import NotRepeatable
 from labkit.explore.runs.sharing import CURE, Sharing, SharingCheck, names_of
 from labkit.explore.searches.exhaustive import MAX_STEPS_OF_RANDOM_RUN, exhaustive
 from labkit.explore.searches.gaps import Gap
-from labkit.explore.searches.node_states import NotRepeatable
 from labkit.explore.searches.report import Report
 
 _ADVICE = (

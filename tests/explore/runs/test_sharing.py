@@ -400,3 +400,18 @@ def test_an_exhaustive_search_with_a_log_still_reports_violations_and_errors():
     assert search(Logging, script, silent, model, strategy="exhaustive").outcome == "violated"
     with pytest.raises(LabkitError, match="ZeroDivisionError"):
         search(Logging, script, broken, model, strategy="exhaustive")
+
+
+def test_a_schedule_that_shared_memory_makes_impossible_names_the_variable():
+    data = {}
+
+    class Resetting(store_in(data)):
+        def start(self):
+            if not self.disk.get("booted"):
+                self.disk["booted"] = True
+                data.clear()
+
+    script = Script(c1=[("n1", Put(1)), ("n2", Get())])
+    model = SystemModel(clusters=2, faults=(Crashes(),), asynchronous=True)
+    report = search(Resetting, script, atomic, model, runs=None, strategy="exhaustive")
+    assert report.outcome == "unknown" and "`data`" in report.headline()
