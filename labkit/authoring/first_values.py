@@ -52,7 +52,7 @@ class Scratch:
             seeded_cells(seed) as has_drawn,
         ):
             try:
-                run_pieces(cells, given_labels=(), namespace=namespace)
+                run_pieces(cells, given_labels=(), namespace=namespace, failures=[])
             except Exception as error:  # A learner's cell need not run a second time.
                 self.error = error
             self.has_drawn = has_drawn()

@@ -22,13 +22,13 @@ from labkit.authoring.exercise import Exercise
 from labkit.authoring.labs import load
 from labkit.authoring.parts import Adversary
 from labkit.authoring.result import EarlierCode, ExerciseResult
-from labkit.catalog import Lab
+from labkit.catalog import CourseError, Lab
 from labkit.catalog.course import MY_CODE
 from labkit.course.files.versions import checks_version
 from labkit.course.files.work import short_path, write_atomically
 from labkit.course.notebook import progress, scores
 from labkit.course.program import source_file
-from labkit.course.program.assembly import Program
+from labkit.course.program.assembly import Program, saved_program
 from labkit.course.program.modules import as_script, cells_of_script
 from labkit.course.program.starter import STARTER_FILE
 from labkit.engine.trace.descriptions import join_names
@@ -91,6 +91,7 @@ def keep(lab: Lab, program: Program, *, is_deep: bool) -> str:
         name=lab.name,
         key=program.digest,
     )
+    _rekey(lab, new)
     kept_programs = _kept_programs(lab)
     if old := next((kept for kept in kept_programs if kept.key == new.key), None):
         progress.save(_updated(old, new))
@@ -104,6 +105,22 @@ def keep(lab: Lab, program: Program, *, is_deep: bool) -> str:
             write_atomically(file, _copy_of(program, lab))
             progress.save(replace(new, checksum=_checksum(file)))
     return ""
+
+
+def _rekey(lab: Lab, new: KeptCode) -> None:
+    """Give a program's key to the record of its file, if another version has computed another."""
+    kept_programs = _kept_programs(lab)
+    if any(kept.key == new.key for kept in kept_programs):
+        return
+    for kept in kept_programs:
+        if kept.version != new.version:
+            with suppress(OSError, CourseError):
+                data = (folder(lab) / kept.file_name).read_bytes()
+                saved = source_file.as_notebook(data, kept.file_name)
+                if saved_program(lab, load(lab.name).nodes, saved).digest == new.key:
+                    progress.save(replace(kept, key=new.key))
+                    progress.delete(KeptCode, lab.name, kept.key)
+                    return
 
 
 def _next_number(lab: Lab) -> int:

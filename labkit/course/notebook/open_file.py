@@ -18,13 +18,14 @@ from labkit.catalog.course import SOLUTIONS
 from labkit.course.files import sealed
 from labkit.course.files.work import notebooks_in, short_path
 from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook
-from labkit.course.program.definitions import Cell, statements
+from labkit.course.program.definitions import statements
 from labkit.course.program.kernel import answer_cells
 from labkit.course.program.unrun_edits import (
     code_cells,
     presumed_file,
     reported_notebook_path,
     run_since_saving,
+    saved_cells_of,
     was_renamed,
 )
 from labkit.engine.trace.descriptions import join_names
@@ -99,9 +100,11 @@ def added_notebooks(course: Course) -> list[Path]:
     ]
 
 
-def differs_from_kernel(lab: Lab, saved: Program, notebook: Mapping[str, Any]) -> bool:
+def differs_from_kernel(
+    lab: Lab, saved: Program, notebook: Mapping[str, Any], file: Path | None
+) -> bool:
     """Return whether the answer that the kernel has executed differs from the saved one."""
-    executed = _executed_statements(lab, saved.names, notebook)
+    executed = _executed_statements(lab, saved.names, notebook, file)
     return bool(executed) and executed != _normalized_statements(saved)
 
 
@@ -111,9 +114,9 @@ def has_unsaved_changes(
     """Return whether a cell of the answer has run since a file was saved, and is not in it."""
     program, _ = assemble(lab, names, answer_cells(notebook), saved=False)
     labels = {label for label, _ in program.cells}
-    saved_cells = [_trees(cell) for cell in code_cells(file)]
+    saved_cells = [cell.trees for cell in code_cells(file)]
     newer_cells = run_since_saving(file, notebook)
-    return any(cell.label in labels and _trees(cell) not in saved_cells for cell in newer_cells)
+    return any(cell.label in labels and cell.trees not in saved_cells for cell in newer_cells)
 
 
 def notebooks_of(lab: Lab, reported: Path | None) -> list[Path]:
@@ -132,20 +135,20 @@ def _call_for(lab: Lab, file: Path) -> str:
     return f'submit("{lab.name}", "{file.as_posix()}")'
 
 
-def _trees(cell: Cell) -> list[str]:
-    return [statement.tree for statement in cell.statements]
-
-
 def _saved_statements(file: Path) -> set[str]:
     """Return all statements in a file, or none if it cannot be read."""
     try:
-        return {tree for cell in code_cells(file) for tree in _trees(cell)}
+        return {tree for cell in code_cells(file) for tree in cell.trees}
     except OSError, CourseError:
         return set()
 
 
-def _executed_statements(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> set[str]:
-    program, _ = assemble(lab, names, answer_cells(notebook), saved=False)
+def _executed_statements(
+    lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], file: Path | None = None
+) -> set[str]:
+    program, _ = assemble(
+        lab, names, answer_cells(notebook), saved=False, layout=saved_cells_of(file)
+    )
     return _normalized_statements(program)
 
 

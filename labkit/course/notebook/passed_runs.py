@@ -89,7 +89,7 @@ class Passes:
 
     def __init__(self, lab: str, program: Program, notebook: MutableMapping[str, Any]):
         self._lab = lab
-        self._conditions = (lab, mark_version(lab), program.digest, sys.version)
+        self._conditions = (lab, mark_version(lab), program.fingerprint, sys.version)
         # With another hash seed, sets have another order in each process.
         is_repeatable = os.environ.get("PYTHONHASHSEED") == HASH_SEED
         self._is_stored = program.is_file and is_repeatable and progress.is_learners(notebook)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import ast
 import os
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 from labkit.catalog import CourseError, Lab
@@ -15,9 +17,10 @@ from labkit.course.notebook import kept_code, progress
 from labkit.course.notebook.file_session import checked_files
 from labkit.course.notebook.open_file import notebooks_of
 from labkit.course.program import source_file
-from labkit.course.program.answer import decide_on_added
+from labkit.course.program.answer import run_program
 from labkit.course.program.assembly import Program, read_notebook, saved_program
 from labkit.course.program.starter import Starter, count_gaps
+from labkit.engine.stdlib.quiet import quietly
 
 
 @dataclass(frozen=True)
@@ -26,11 +29,15 @@ class SavedAnswer:
 
     Attributes:
         program: The lab's given code, and the classes that the learner has written.
-        origin: The notebook or file from which the code comes, in words for the learner.
+        with_tests: The same, before the statements that fail or only assert were left out.
+        file: The notebook or file from which the code comes.
+        origin: That file, in words for the learner.
         unwritten: For each of the other classes, why there is no code that could be used.
     """
 
     program: Program
+    with_tests: Program
+    file: Path
     origin: str
     unwritten: dict[str, str]
 
@@ -81,7 +88,9 @@ def _answer_in(file: Path, lab: Lab, names: Sequence[str]) -> SavedAnswer:
         notebook = read_saved(file, lab)
     except OSError, CourseError:
         reason = f"{origin} cannot be read" if file.exists() else f"you have no {origin}"
-        return SavedAnswer(program=Program(), origin=origin, unwritten=dict.fromkeys(names, reason))
+        return SavedAnswer(
+            Program(), Program(), file, origin, unwritten=dict.fromkeys(names, reason)
+        )
 
     unwritten = {}
     for name in names:
@@ -89,9 +98,18 @@ def _answer_in(file: Path, lab: Lab, names: Sequence[str]) -> SavedAnswer:
             unwritten[name] = f"in {origin}, {reason}"
     written_names = [name for name in names if name not in unwritten]
     program = saved_program(lab, written_names, notebook) if written_names else Program()
-    decide_on_added(program)  # In a module or a new cell, a statement that raises would do harm.
-    program = program.without([each for each in program.added if each.skipped])
-    return SavedAnswer(program=program, origin=origin, unwritten=unwritten)
+    return SavedAnswer(_without_tests(program), program, file, origin, unwritten)
+
+
+def _without_tests(program: Program) -> Program:
+    """Leave out the statements that fail or only assert, which could stop a module or a cell."""
+    if not program.added:
+        return program
+    with suppress(CourseError), quietly():  # Whoever uses the program meets that error again.
+        run_program(program, module=ModuleType("submitted.saved.__main__"))
+    added = program.added_statements
+    assertions = [place for place in added if isinstance(added[place].code, ast.Assert)]
+    return program.without({*assertions, *(failure.place for failure in program.failures)})
 
 
 def _why_unwritten(name: str, program: Program, starter: Starter) -> str:

@@ -17,7 +17,7 @@ from labkit.course.notebook.scores import recorded_shares
 from labkit.course.notebook.why_search import ProgramFails, RemovalSearch
 from labkit.course.notebook.why_view import WhyPanel, listing_card, message_card
 from labkit.course.program import skipped_cells
-from labkit.course.program.answer import decide_on_added, executed_program
+from labkit.course.program.answer import executed_program
 from labkit.course.program.kernel import is_notebook
 from labkit.course.program.unrun_edits import find_unrun_edit
 from labkit.display import Card
@@ -63,13 +63,12 @@ def why(name: str, *, effort: float = 1) -> Card | None:
     notebook = sys._getframe(1).f_globals
     if not is_notebook(notebook):
         raise CourseError("`why` reads your cells, so run it in the lab's notebook.")
-    program = executed_program(lab, exercise.nodes, notebook)
+    file = file_to_compare(lab, exercise.nodes, notebook)
+    program = executed_program(lab, exercise.nodes, notebook, file)
     if sealed.solved():
         return message_card("Run this cell to see what goes wrong without each line.")
 
-    decide_on_added(program)  # for all of its variants alike
     search = RemovalSearch(exercise, program, effort)
-    file = file_to_compare(lab, exercise.nodes, notebook)
     unrun_edit = find_unrun_edit(exercise.nodes, notebook, file)
     warnings = list(filter(None, (unrun_edit, _unchecked_warning(exercise))))
     loop = main_loop()

@@ -12,7 +12,10 @@ _Pair = tuple["Statement", "Statement"]  # The first should run before the secon
 
 
 def in_runnable_order(
-    definitions: Definitions, needed: Collection[Statement], added: Collection[Statement] = ()
+    definitions: Definitions,
+    needed: Collection[Statement],
+    added: Collection[Statement] = (),
+    layout: Sequence[Cell] = (),
 ) -> list[Statement]:
     """Order statements so that each cell follows the cells whose names it reads as it runs.
 
@@ -20,6 +23,7 @@ def in_runnable_order(
         definitions: The definitions from which the statements were selected.
         needed: The statements that must be able to run.
         added: Further statements. They move a cell only where that harms no other statement.
+        layout: Other versions of the cells, whose order these follow as far as they can.
     """
     cell_of = definitions.cell_of
     statements = _in_notebook_order(definitions, [*needed, *added])
@@ -27,15 +31,19 @@ def in_runnable_order(
     for statement in statements:
         statements_of.setdefault(cell_of[statement], []).append(statement)
 
-    order = _CellOrder(statements_of)
+    def place_of(cell: Cell) -> int:
+        """Find the same cell in the layout, or else the one that shares the most names with it."""
+        matches = [
+            (cell.trees == other.trees, len(cell.defined_names & other.defined_names), place)
+            for place, other in enumerate(layout)
+        ]
+        return max(matches)[-1] if matches else 0
+
+    order = _CellOrder(sorted(statements_of, key=place_of))
     for earlier, later in _prerequisites(definitions, needed):
         order.require(cell_of[earlier], before=cell_of[later])
-    if added:
-        for earlier, later in [
-            *_redefinitions(statements),
-            *_prerequisites(definitions, added),
-            *_changes_below(definitions, needed, added),
-        ]:
+    if added or layout:
+        for earlier, later in [*_redefinitions(statements), *_prerequisites(definitions, added)]:
             order.prefer(cell_of[earlier], before=cell_of[later])
     return [statement for cell in order.sorted() for statement in statements_of[cell]]
 
@@ -57,23 +65,6 @@ def _redefinitions(statements: Sequence[Statement]) -> Iterator[_Pair]:
         for name in sorted(statement.binds & last_binders.keys()):
             yield last_binders[name], statement
         last_binders |= dict.fromkeys(statement.binds, statement)
-
-
-def _changes_below(
-    definitions: Definitions, needed: Iterable[Statement], added: Iterable[Statement]
-) -> Iterator[_Pair]:
-    """Let a statement that reads a name from a later cell see it after the changes there."""
-    positions = definitions.positions
-    users: dict[Statement, list[Statement]] = {}
-    for user in _in_notebook_order(definitions, added):
-        for source in definitions.used_by(user):
-            if positions[user] > positions[source]:
-                users.setdefault(source, []).append(user)
-
-    for reader in _in_notebook_order(definitions, needed):
-        for source in definitions.used_by(reader):
-            if positions[source] > positions[reader]:
-                yield from ((user, reader) for user in users.get(source, ()))
 
 
 class _CellOrder:

@@ -48,7 +48,7 @@ def answer_cells(notebook: Mapping[str, Any]) -> list[Cell]:
         cell_id = ids.get(cell.label)
         if cell_id is None:  # Some hosts send no ids, and the first cells have none.
             if cell.source not in later_sources:
-                cells.append(cell)
+                cells.append(_without_id(cell))
         elif cell_id in later_names or cell_id in deleted_ids:
             cells.append(_remains_of(cell, frozenset(later_names.get(cell_id, ()))))
         else:
@@ -57,6 +57,11 @@ def answer_cells(notebook: Mapping[str, Any]) -> list[Cell]:
         if cell_id is not None:
             later_names.setdefault(cell_id, set()).update(*(each.binds for each in cell.statements))
     return [cell for cell in reversed(cells) if cell.statements or not cell.is_outdated]
+
+
+@lru_cache(maxsize=4096)
+def _without_id(cell: Cell) -> Cell:
+    return replace(cell, may_be_outdated=True)
 
 
 @lru_cache(maxsize=4096)

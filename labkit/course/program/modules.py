@@ -7,10 +7,11 @@ import re
 from collections.abc import Iterable, Sequence
 
 from labkit.catalog.importer import COURSE_IMPORT
-from labkit.course.program.added_statements import select_program
 from labkit.course.program.assembly import FUTURE_IMPORT
+from labkit.course.program.cell_order import in_runnable_order
 from labkit.course.program.definitions import Cell, Definitions, Import, Statement
 from labkit.course.program.imports import imported_modules
+from labkit.course.program.selection import select_program
 from labkit.engine.data.course_modules import is_course_module
 from labkit.engine.trace.descriptions import join_names
 
@@ -47,12 +48,10 @@ def _main_names(cell: Cell) -> list[str]:
 
 
 def as_module(names: Iterable[str], cells: Sequence[Cell]) -> str:
-    """Return the source of a module with the cells' definitions of some names.
-
-    Like a lab's program, it also has what these use, and the statements that use any of that.
-    """
-    definitions = Definitions(cells, follows_changes=False)
-    source = with_course_import(_joined(select_program(definitions, list(names)).statements))
+    """Return the source of a module with the cells that define some names, or what these use."""
+    selection = select_program(Definitions(cells, follows_changes=False), list(names))
+    ordered = in_runnable_order(selection.definitions, selection.needed, selection.added)
+    source = with_course_import(_joined(ordered))
     if any(FUTURE_IMPORT in cell.source for cell in cells):
         source = f"{FUTURE_IMPORT}\n\n{source}"
     return f"{source}\n"

@@ -13,7 +13,7 @@ from typing import Any
 
 from labkit.catalog import CourseError, Lab, cells
 from labkit.course.files import sealed
-from labkit.course.program.assembly import Program, assemble, quoted, read_notebook
+from labkit.course.program.assembly import Program, assemble, read_notebook
 from labkit.course.program.definitions import Cell, Definitions, Import, Statement, versions
 from labkit.course.program.kernel import answer_cells
 from labkit.run_times import cell_ids, deletion_times, run_times
@@ -85,33 +85,34 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], file: Path |
     return ""
 
 
-def find_unsaved_statement(program: Program, notebook: dict[str, Any], file: Path | None) -> str:
-    """Detect an added statement that the kernel has run, but that the notebook no longer has.
-
-    Args:
-        program: The program that has been assembled from the kernel's history, and has run.
-        notebook: The notebook's globals.
-        file: The notebook's file, or None if that is unknown.
-
-    Returns:
-        A warning for the learner, or "" if there is no such statement.
-    """
-    if file is None or not program.added:
-        return ""
+def saved_cells_of(file: Path | None) -> list[Cell]:
+    """Return the code cells of a running notebook's file, or none if that cannot be read."""
     try:
-        saved_cells = code_cells(file)
+        return [] if file is None else code_cells(file)
     except OSError, CourseError:
-        return ""
-    saved_trees = {statement.tree for cell in saved_cells for statement in cell.statements}
-    for added, statement in zip(program.added, program.added_statements, strict=True):
-        if not (added.skipped or statement.tree in saved_trees):
-            label, _ = program.cells[added.cell]
+        return []
+
+
+def find_unsaved_statement(program: Program, file: Path | None) -> str:
+    """Return a warning if the saved notebook lacks a setting of a kernel's program, or else ""."""
+    saved_trees = {statement.tree for cell in saved_cells_of(file) for statement in cell.statements}
+    for place, statement in program.added_statements.items():
+        if saved_trees and place in program.settings and statement.tree not in saved_trees:
             return (
-                f"This result includes {quoted(statement)} of {label}, which the saved notebook "
-                f"lacks ({file}). If you want it, save the notebook. If you have deleted it, "
-                "restart the kernel and run all cells."
+                f"This result includes {program.citations[place]}, which the saved notebook "
+                "lacks. If you want it, save the notebook. If you have deleted it, restart the "
+                "kernel and run all cells."
             )
     return ""
+
+
+def deleted_statements(notebook: dict[str, Any], file: Path | None) -> set[str]:
+    """Return the trees of the statements that have run, and were gone when the file was saved."""
+    if file is None or not (saved_cells := saved_cells_of(file)):
+        return set()
+    current_cells = [*saved_cells, *run_since_saving(file, notebook)]
+    trees = {statement.tree for cell in answer_cells(notebook) for statement in cell.statements}
+    return trees.difference(each.tree for cell in current_cells for each in cell.statements)
 
 
 def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any], file: Path) -> str:
@@ -133,7 +134,9 @@ def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any],
         current_cells, _ = _current_cells(file, notebook)  # A new cell may be anywhere.
     except OSError, CourseError:
         return ""
-    program, executed = assemble(lab, names, answer_cells(notebook), saved=False)
+    program, executed = assemble(
+        lab, names, answer_cells(notebook), saved=False, layout=current_cells
+    )
     saved_program, written = assemble(lab, names, current_cells, saved=True)
     written_versions = versions(written.cell_of)
     graded_versions = versions(written.select(saved_program.used_names))
@@ -163,7 +166,9 @@ def find_second_definitions(
         saved_cells, new_cells = _current_cells(file, notebook) if file else ([], [])
     except OSError, CourseError:
         return ""
-    program, executed = assemble(lab, names, answer_cells(notebook), saved=False)
+    program, executed = assemble(
+        lab, names, answer_cells(notebook), saved=False, layout=saved_cells
+    )
     _, written = assemble(lab, names, saved_cells + new_cells, saved=False)
     selected = executed.select(program.used_names)
     checked_versions = versions(selected)

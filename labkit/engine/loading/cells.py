@@ -1,8 +1,8 @@
 """Runs a program's cells in one namespace, as a notebook does.
 
-Besides what its classes need, a program has *added* statements, which merely use its names. One of
-those may register a function, or it may be a forgotten test. So an added statement prints nothing,
-and never stops the program from loading.
+Besides what its classes need, a program has *added* statements: the rest of its cells. One of those
+may register a function, or it may be a forgotten test. So an added statement prints nothing, and
+its exception does not stop the program from loading.
 """
 
 from __future__ import annotations
@@ -12,60 +12,62 @@ import copy
 import io
 import sys
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout, suppress
-from itertools import groupby
+from contextlib import (
+    AbstractContextManager,
+    contextmanager,
+    nullcontext,
+    redirect_stderr,
+    redirect_stdout,
+)
 from types import CodeType
-from typing import Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
 from labkit.engine.data.given_names import apply_given_names
-from labkit.engine.data.tracebacks import MissingCode, parse_cell
+from labkit.engine.data.tracebacks import MissingCode, missing_code_in, parse_cell
 from labkit.engine.loading.log_handlers import replacing_log_handlers
 from labkit.engine.stdlib.quiet import quietly
 
+MAX_REASON_CHARACTERS = 200
 
-class Added(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An added statement.
+# Where a statement is: the index of its cell, and its index there. `import a, b` counts as two.
+Place = tuple[int, int]
+# Returns the context in which the statement at a place runs.
+Watch = Callable[[Place], AbstractContextManager[object]]
+
+
+class Failure(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The exception of an added statement.
 
     Attributes:
-        cell: The index of the statement's cell in the program.
-        index: The statement's index in that cell, where `import a, b` counts as two.
-        skipped: Why it is left out, as a clause such as "it raises ...". It is "" if the statement
-            runs, and None until `labkit.engine.loading.trials` has tried it.
-        missing_code: The kind of code that this Python lacks, if that is why it is left out.
+        place: The statement's place.
+        error: The exception's class, and the first line of its message.
+        missing_code: The kind of code that this Python lacks, if that is the cause.
     """
 
-    cell: int
-    index: int
-    skipped: str | None = None
+    place: Place
+    error: Annotated[str, msgspec.Meta(max_length=MAX_REASON_CHARACTERS)]
     missing_code: MissingCode | None = None
 
 
 class Piece(NamedTuple):
-    """The code of one added statement, or of the needed statements between two of those.
-
-    Attributes:
-        code: The code, whose file name is the label of its cell.
-        number: The statement's index among the added ones, or None if the code is needed.
-    """
+    """The code of one statement, whose file name is the label of its cell."""
 
     code: CodeType
-    number: int | None = None
+    place: Place = (0, 0)
+    is_added: bool = False
 
 
-def compile_cells(cells: Sequence[tuple[str, str]], added: Sequence[Added] = ()) -> list[Piece]:
-    """Compile the cells, which are given as labels and sources, without the skipped statements."""
-    numbers = {(each.cell, each.index): number for number, each in enumerate(added)}
+def compile_cells(cells: Sequence[tuple[str, str]], added: Collection[Place] = ()) -> list[Piece]:
+    """Compile the cells, which are given as labels and sources, statement by statement."""
+    added_places = set(added)
     pieces = []
     for cell, (label, source) in enumerate(cells):
         module, flags = parse_cell(label, source)
-        statements = enumerate(with_single_imports(module.body))
-        numbered = [(numbers.get((cell, index)), code) for index, code in statements]
-        for number, group in groupby(numbered, key=lambda pair: pair[0]):
-            if number is None or not added[number].skipped:
-                part = ast.Module([code for _, code in group], [])
-                pieces.append(Piece(compile(part, label, "exec", flags, dont_inherit=True), number))
+        for index, statement in enumerate(with_single_imports(module.body)):
+            code = compile(ast.Module([statement], []), label, "exec", flags, dont_inherit=True)
+            pieces.append(Piece(code, (cell, index), is_added=(cell, index) in added_places))
     return pieces
 
 
@@ -80,17 +82,12 @@ def with_single_imports(statements: Sequence[ast.stmt]) -> list[ast.stmt]:
     return result
 
 
-def _run_tolerantly(piece: Piece, namespace: dict[str, Any]) -> None:
-    # It has passed its trial, but a test that draws random numbers may fail at any boot.
-    with suppress(Exception, SystemExit):
-        exec(piece.code, namespace)
-
-
 def run_cells(
     pieces: Sequence[Piece],
     given_labels: Collection[str],
     namespace: dict[str, Any],
-    run_added: Callable[[Piece, dict[str, Any]], None] = _run_tolerantly,
+    failures: list[Failure],
+    watch: Watch = nullcontext,
 ) -> Mapping[str, Any]:
     """Run a program. An exception of a needed statement propagates.
 
@@ -98,13 +95,14 @@ def run_cells(
         pieces: The program's code.
         given_labels: The labels of the cells that are the course's own.
         namespace: The globals of the program's module.
-        run_added: Runs an added statement in a namespace.
+        failures: Receives the exceptions of the added statements.
+        watch: Watches each of the learner's statements.
 
     Returns:
         The globals as the given cells have left them.
     """
     with replacing_log_handlers():
-        given = run_pieces(pieces, given_labels, namespace, run_added)
+        given = run_pieces(pieces, given_labels, namespace, failures, watch)
     apply_given_names(namespace, given)
     return given
 
@@ -113,25 +111,38 @@ def run_pieces(
     pieces: Sequence[Piece],
     given_labels: Collection[str],
     namespace: dict[str, Any],
-    run_added: Callable[[Piece, dict[str, Any]], None] = _run_tolerantly,
+    failures: list[Failure],
+    watch: Watch = nullcontext,
 ) -> Mapping[str, Any]:
     """Like `run_cells`, for a copy of a program that is in use, and whose log handlers stay."""
     namespace["display"] = lambda *_, **__: None
     given: dict[str, Any] = {}
-    for is_needed, group in groupby(pieces, key=lambda piece: piece.number is None):
-        with nullcontext() if is_needed else muted():
-            for piece in group:
-                if is_needed:
-                    exec(piece.code, namespace)
-                else:
-                    run_added(piece, namespace)
-                if piece.code.co_filename in given_labels:
-                    given = dict(namespace)
+    for piece in pieces:
+        if piece.code.co_filename in given_labels:
+            exec(piece.code, namespace)
+            given = dict(namespace)
+            continue
+        try:
+            with _muted() if piece.is_added else nullcontext(), watch(piece.place):
+                exec(piece.code, namespace)
+        except (Exception, SystemExit) as error:
+            if not piece.is_added:
+                raise
+            failures.append(Failure(piece.place, _describe(error), missing_code_in(error)))
     return given
 
 
+def _describe(error: BaseException) -> str:
+    try:
+        message = str(error).strip().partition("\n")[0].rstrip(".")
+    except Exception:  # The class of the exception may be the program's own.
+        message = ""
+    text = f"{type(error).__name__}: {message}".removesuffix(": ")
+    return text.encode(errors="replace").decode()[:MAX_REASON_CHARACTERS]
+
+
 @contextmanager
-def muted() -> Iterator[None]:
+def _muted() -> Iterator[None]:
     """Discard what is printed or logged. A stream that the code keeps will work afterwards."""
     with quietly(), redirect_stdout(_Muted("stdout")), redirect_stderr(_Muted("stderr")):
         yield

@@ -85,20 +85,19 @@ ARRANGEMENTS = {
         GOOD.replace("value", "first"),
         "class Bully(Bully):\n    value = Bully.first",
     ],
-    "with a method added later": [
-        GOOD.replace("1", "2"),
-        "def one():\n    return 1\nBully.value = one",
+    "with a method replaced in an experiment": [
+        GOOD,
+        "def two():\n    return 2\nBully.value = two",
     ],
     "with a method added by a helper": [
         "def method(kind):\n    return lambda f: setattr(kind, f.__name__, f)",
-        GOOD.replace("1", "2"),
-        "@method(Bully)\ndef value():\n    return 1",
+        GOOD.replace("1", "2") + "@method(Bully)\ndef value():\n    return 1",
     ],
     "with a table filled in a loop": [
         "TABLE = {}\nfor n in range(2):\n    TABLE[n] = n",
         uses("TABLE[1]"),
     ],
-    "with a list filled later": ["ALL = []", uses("len(ALL)"), "ALL.append(0)\nprint(ALL[5])"],
+    "with a list that is filled": ["ALL = []\nprint(ALL[5])\nALL.append(0)", uses("len(ALL)")],
     "with a registry": [
         "ALL = []\ndef add(f):\n    ALL.append(f)\n@add\ndef f(): pass",
         uses("len(ALL)"),
@@ -141,7 +140,7 @@ ARRANGEMENTS = {
         "def one() -> Nothing:\n    return 1",
         uses("one()"),
     ],
-    "with a lookup by name": ["def one():\n    return 1", uses("globals()['one']()")],
+    "with a lookup by name": ["def one():\n    return 1\n" + uses("globals()['one']()")],
     "under another name": ["class Mine(Elector):\n    value = 1", "Bully = Mine"],
     "turned into Markdown": [
         {"cell_type": "markdown", "source": GOOD, "metadata": {"labkit": {"role": "solution"}}}
@@ -223,8 +222,8 @@ def test_another_version_of_the_answer_is_noted(other: str, note: str) -> None:
     assert assembled.ambiguous and note in assembled.notes[0]
 
 
-def test_a_constant_that_an_experiment_overrides_is_noted() -> None:
-    assembled = program("N = 1", uses("N"), "N = 100\n" + TRIAL)
+def test_a_constant_that_two_cells_above_the_answer_define_is_noted() -> None:
+    assembled = program("N = 1", "N = 100\n" + TRIAL, uses("N"))
     assert (
         assembled.ambiguous
         and "`N` is defined more than once; the one in line 1 of the cell that begins with `N = 1`"

@@ -1,4 +1,4 @@
-"""A judged program behaves as it does in Python, and its experiments cost nothing."""
+"""A program's cells behave as they do in Python, and no other cell changes them."""
 
 import logging
 import random
@@ -16,16 +16,16 @@ from labkit.authoring.labs import load
 from labkit.catalog import CourseError
 from labkit.course.program import source_file
 from labkit.course.program.answer import run_program
-from labkit.course.program.assembly import Program, read_notebook, saved_program
+from labkit.course.program.assembly import Program, assemble, read_notebook, saved_program
 from labkit.course.program.definitions import Cell
 from labkit.course.program.given import given_source
 from labkit.course.program.modules import as_module, as_script
 from labkit.course.program.starter import Starter
-from labkit.engine.loading import trials
+from labkit.engine.loading import effort
 from tests.harness.suites import COURSE, LABS
 
 LAB = COURSE.lab("bully")
-ANSWER = """
+HELPERS = """
 import enum
 import functools
 from dataclasses import dataclass, field
@@ -60,7 +60,8 @@ class Plugin:
 @functools.singledispatch
 def describe(value):
     return "other"
-
+"""
+CLASS = """
 class Bully(Node):
     table = TABLE
     limit = 0
@@ -74,6 +75,7 @@ class Bully(Node):
         return repr((cls.table, cls.limit, own, ITEMS, COUNT, OPTIONS, kinds, extra,
                      Settings.level, Plugin.kinds))
 """
+ANSWER = HELPERS + CLASS
 # In each, # stands for a number that no other statement has, and @@ for a small random one.
 FORMS = [
     "for cls in (Bully, Settings):\n    cls.level = cls.limit = #",
@@ -137,18 +139,29 @@ FORMS = [
     "TABLE = {**part for part in (TABLE, {@@: #})}",
     "ITEMS += [*part for part in ([#], [@@])]",
     "lazy from bisect import insort\ninsort(OPTIONS.values, #)",
+    "assert OPTIONS.push(#)",
+    "print(OPTIONS.push(#))",
+    "class Config:\n    class Cluster:\n        limit = #\nBully.limit = Config.Cluster.limit",
+    "import os\nos.environ.setdefault('LABKIT_TEST_#', '#')\n"
+    "COUNT = int(os.environ.pop('LABKIT_TEST_#'))",
 ]
-# The program must behave as if these were not there.
-EXPERIMENTS = [
+# Even in the program's cells, these must have no effect.
+LEFTOVERS = [
     "assert Bully.limit == -1",
     "Bully.limt.upper()",
     "print(len(ITEMS), TABLEE)",
-    "def test():\n    ITEMS.append('test')\n    assert not ITEMS\ntest()",
     "if __name__ == '__main__':\n    Bully.limit = -1",
     "cluster = Cluster(Bully, size=3)\nfor cls in cluster.ids:\n    ITEMS.append(cls)",
+    "from labkit import Cluster as Net\nITEMS.append(Net(Bully, size=1).now)",
+    "import labkit as lk\nITEMS.append(lk.Cluster(Bully, size=1).now)",
+    "from labkit import Cluster\nclass Demo:\n    def run(self): return Cluster(Bully).now\n"
+    "ITEMS.append(Demo().run())",
     "from labkit.explore import explore\nITEMS.append(explore(Bully))",
+    "import matplotlib.pyplot as plt\nITEMS.append(plt.plot(ITEMS))",
     "import sys\nsys.exit(Bully.limit)",
 ]
+# A later class of that name is no experiment, and a later function may be a helper's new version.
+EXPERIMENTS = [form for form in FORMS if not form.startswith("class Bully")]
 
 
 def in_notebook(*sources: str) -> Program:
@@ -171,23 +184,20 @@ def state_in_python(*sources: str) -> Any:
     return module.Bully.state()
 
 
-def assert_as_in_python(statements: list[str], cells: list[str]) -> None:
-    expected = state_in_python(given_source(LAB), ANSWER, *statements)
-    notebook = in_notebook(ANSWER, *cells)
-    kept_file = in_file(as_script("", notebook.whole_cells))
-    for program in (notebook, in_file(ANSWER, *cells), kept_file):
-        assert judged_state(program) == expected, "\n\n".join(cells)
-
-    tried = notebook.without([each for each in notebook.added if each.skipped])
-    module = as_module(["Bully"], [Cell.parse(*cell) for cell in tried.cells])
-    assert state_in_python(module) == expected, "\n\n".join(cells)
+def filled(form: str, number: int, small_number: int = 2) -> str:
+    return form.replace("#", str(number)).replace("@@", str(small_number))
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_a_statement_that_uses_the_program_takes_effect(form: str) -> None:
-    statement = form.replace("#", "7").replace("@@", "2")
-    expected = state_in_python(given_source(LAB), ANSWER, statement)
-    assert judged_state(in_notebook(ANSWER, statement)) == expected
+def test_a_statement_in_the_answers_cell_takes_effect(form: str) -> None:
+    expected = state_in_python(given_source(LAB), ANSWER, filled(form, 7))
+    assert judged_state(in_notebook(f"{ANSWER}\n{filled(form, 7)}")) == expected
+
+
+@pytest.mark.parametrize("form", EXPERIMENTS)
+def test_a_statement_in_another_cell_does_not(form: str) -> None:
+    program = in_notebook(HELPERS, CLASS, filled(form, 7))
+    assert program.own == in_notebook(HELPERS, CLASS).own
 
 
 @pytest.mark.usefixtures("slow")
@@ -195,58 +205,158 @@ def test_a_statement_that_uses_the_program_takes_effect(form: str) -> None:
 def test_generated_programs_behave_as_in_python(seed: int) -> None:
     rng = random.Random(seed)
     statements = [
-        form.replace("#", str(number)).replace("@@", str(rng.randrange(4)))
+        filled(form, number, rng.randrange(4))
         for number, form in enumerate(rng.choices(FORMS, k=12), 1)
     ]
-    cells = list(statements)
-    for experiment in rng.sample(EXPERIMENTS, 3):
-        cells.insert(rng.randrange(len(cells)), experiment)
-    assert_as_in_python(statements, cells)
+    expected = state_in_python(given_source(LAB), ANSWER, *statements)
+    for leftover in rng.sample(LEFTOVERS, 3):
+        statements.insert(rng.randrange(len(statements)), leftover)
+    answer = "\n".join([CLASS, *statements])
+    experiments = [filled(form, 99) for form in rng.sample(EXPERIMENTS, 6)]
+
+    notebook = in_notebook(HELPERS, answer, *experiments)
+    history = [Cell.parse("In [1]", source) for source in (HELPERS, answer, *experiments)]
+    executed, _ = assemble(LAB, ["Bully"], history, saved=False)
+    kept_file = in_file(as_script("", notebook.whole_cells))
+    for program in (notebook, executed, in_file(HELPERS, answer), kept_file):
+        assert judged_state(program) == expected, "\n\n".join([answer, *experiments])
+
+    copy = notebook.without([failure.place for failure in notebook.failures])
+    module = as_module(["Bully"], [Cell.parse(*cell) for cell in copy.cells])
+    assert state_in_python(module) == expected, answer
 
 
 @pytest.mark.parametrize(
-    ("experiment", "reason"),
+    ("experiment", "name"),
     [
-        (
-            "Settings.use(1, 2)",
-            "`Settings.use(1, 2)` in line 1 was skipped, because it raises Type",
-        ),
-        ("# Why?\nITEMS[0]['a'] = 1", "in line 2 was skipped, because it raises IndexError"),
-        ("for _ in range(20_000):\n    describe(Options().push(1))", "it takes long"),
-        ("while True:\n    try: describe(1)\n    except: pass", "it does not end"),
-        ("import time\nwhile ITEMS == []: time.sleep(60)", "it waits in real time"),
-        ("import asyncio\nasyncio.run(asyncio.sleep(60, ITEMS))", "it waits in real time"),
-        (
-            "from labkit import Cluster\nclass Demo:\n    def run(self): Cluster(Bully, size=1)\n"
-            "Demo().run()",
-            "it is a trial run",
-        ),
-        ("import matplotlib.pyplot as plt\nplt.plot(ITEMS)", "it needs the module matplotlib"),
-        ("sum(range(20_000_000 + COUNT))", "it takes long"),
-        ("Elector.take = None", "it would change `Elector`"),
-        ("Node.send = None", "it would change `Node`"),
-        ("repr = Options()", "it would replace `repr`"),
-        ("TABLE.clear()\nCOUNT = TABLE['start']", "it makes a later statement fail"),
+        ("Bully.limit = 1", "Bully"),
+        ("COUNT = 5", "COUNT"),
+        ("COUNT += 5", "COUNT"),
+        ("TABLE['a'] = 1", "TABLE"),
+        ("TABLE.update(a=1)", "TABLE"),
+        ("Settings.use(1)", "Settings"),
+        ("Ping.extra = 1", "Ping"),
+        ("import heapq\nheapq.heappush(ITEMS, 1)", "ITEMS"),
+        ("from bisect import insort\ninsort(ITEMS, 1)", "ITEMS"),
+        ("for cls in (Bully, Settings):\n    cls.limit = 1", "Bully"),
+        ("def configure(cls):\n    cls.limit = 1\nconfigure(Bully)", "Bully"),
+        ("def listed(f):\n    ITEMS.append(f)\n@listed\ndef job(): pass", "ITEMS"),
+        ("def bump():\n    global COUNT\n    COUNT += 1\nbump()", "COUNT"),
+        ("@describe.register\ndef _(value: int): pass", "describe"),
     ],
 )
-def test_an_experiment_is_skipped_with_its_reason(experiment, reason, monkeypatch) -> None:
-    monkeypatch.setattr(trials, "MAX_LINES", 200_000)
-    program = in_notebook(ANSWER, experiment, "Settings.use(5)")
-    assert judged_state(program) == judged_state(in_notebook(ANSWER, "Settings.use(5)"))
+def test_an_experiment_that_would_change_the_program_is_named(experiment: str, name: str) -> None:
+    program = in_notebook(HELPERS, CLASS, experiment)
+    (note,) = program.notes
+    assert f"may change `{name}`, but its cell is an experiment" in note and program.ambiguous
+
+
+@pytest.mark.parametrize(
+    "experiment",
+    [
+        "Bully.state()",
+        "print(describe(1), TABLE.get('start'))",
+        "mine = Options()\nmine.push(1)\nmine.values = []",
+        "class Broken(Bully):\n    limit = 5\nBroken.limit = 6",
+        "import time\ntime.sleep(COUNT)",
+        "from pprint import pprint\npprint(TABLE)",
+        "COUNT = 0",
+    ],
+)
+def test_an_experiment_that_only_looks_is_not_named(experiment: str) -> None:
+    assert in_notebook(HELPERS, CLASS, experiment).notes == []
+
+
+def test_a_change_to_a_class_beside_a_helper_counts_and_is_named() -> None:
+    answer = "class Bully(Node):\n    limit = 0\n    state = lambda: twice(Bully.limit)"
+    program = in_notebook(answer, "def twice(n):\n    return 2 * n\nBully.limit = 4")
+    (note,) = program.notes
+    assert judged_state(program) == 8 and "change `Bully`, and was judged because" in note
+    assert program.judged == "judged the cells with `Bully` and `twice`"
+
+
+def test_a_helpers_cell_runs_whole_although_a_scratch_cell_has_its_variable() -> None:
+    answer = "class Bully(Node):\n    state = lambda: limit()"
+    scratch = "LIMIT = 1\nraise SystemExit"
+    program = in_notebook(scratch, answer, "LIMIT = 3\ndef limit():\n    return LIMIT")
+    assert judged_state(program) == 3 and "SystemExit" not in "".join(program.own)
+
+
+def test_a_loop_does_not_bring_the_cell_of_another_loop_over_its_variable() -> None:
+    answer = f"{ANSWER}\nfor n in range(2):\n    ITEMS.append(n)"
+    assert in_notebook("for n in (5, 6):\n    print(n)", answer).own == in_notebook(answer).own
+
+
+@pytest.mark.parametrize(
+    ("statement", "reason"),
+    [
+        ("Settings.use(1, 2)", "of f raises TypeError"),
+        ("import matplotlib\nITEMS.append(matplotlib)", "skipped, because it needs matplotlib"),
+        ("Elector.take = None", "it would change `Elector`"),
+        ("Node.send = None", "it would change `Node`"),
+        ("for T in (1, 2): pass", "it would replace `T`"),
+    ],
+)
+def test_a_statement_without_effect_is_named_with_its_reason(statement, reason) -> None:
+    answer = "class Bully(Node):\n    state = lambda: (ITEMS, Settings.level, Node.send)"
+    program = in_file(HELPERS, answer, statement, "Settings.use(5)")
+    assert judged_state(program)[:3] == ([], 5, Node.send)
     (note,) = program.skipped
     assert reason in note
 
 
+def test_a_slow_statement_runs_and_is_named() -> None:
+    program = in_file(ANSWER, "for number in range(20_000):\n    Bully.limit += 1")
+    assert run_program(program)("Bully").limit == 20_000
+    (note,) = program.slow
+    assert "`for number in range(20_000):`" in note and "runs 40,001 lines" in note
+
+
 @pytest.mark.parametrize(
-    "statement",
+    "endless",
     [
-        "for number in range(20_000):\n    OPTIONS.push(number)",
-        "squares = []\nfor number in range(20_000):\n    squares.append(COUNT)\nBully.x = squares",
-        "for number in range(20_000):\n    if number == 9: describe.register(int, lambda _: 9)",
+        "while True:\n    try: describe(1)\n    except: pass",
+        "def forever():\n    while True: pass\nCOUNT = forever()",
     ],
 )
-def test_a_slow_statement_that_changes_the_program_stays(statement: str) -> None:
-    assert_as_in_python([statement], [statement])
+def test_an_endless_statement_is_refused(endless: str, monkeypatch) -> None:
+    monkeypatch.setattr(effort, "MAX_LINES", 20_000)
+    tracer = sys.gettrace()
+    with pytest.raises(CourseError, match=r"The statement `(while|COUNT).* does not end"):
+        run_program(in_file(ANSWER, endless))
+    assert sys.gettrace() is tracer
+
+
+STEPS = "STEPS = []\ndef step(f):\n    STEPS.append(f.__name__)\nclass Bully(Node):\n"
+STEPS += "    state = lambda: (STEPS, one, two)"
+
+
+def test_the_order_of_statements_that_register_makes_another_program() -> None:
+    one, two = "@step\ndef one(): pass", "@step\ndef two(): pass"
+    first, second = in_file(STEPS, one, two), in_file(STEPS, two, one)
+    assert first.digest != second.digest and first.fingerprint != second.fingerprint
+
+
+def test_mere_definitions_keep_the_digest_that_is_stored_with_their_scores() -> None:
+    one, answer = "def one(): pass", "class Bully(Node):\n    @on(Ping)\n    def ping(self): one()"
+    digests = {in_file(one, answer).digest[:12], in_notebook(answer, one).digest[:12]}
+    assert digests == {"844646193742"}
+
+
+def test_a_history_is_judged_in_the_order_of_the_saved_cells() -> None:
+    sources = [
+        "N = 1",
+        STEPS.replace("two", "two, N"),
+        "@step\ndef one(): pass",
+        "@step\ndef two(): pass",
+        "N = 9",
+    ]
+    layout = [Cell.parse("", source) for source in sources]
+    history = [Cell.parse(f"In [{index}]", sources[index]) for index in (0, 4, 1, 3, 2)]
+    executed, _ = assemble(LAB, ["Bully"], history, saved=False, layout=layout)
+    steps, *_, constant = judged_state(executed)
+    assert (steps, constant) == (["one", "two"], 1)
+    assert executed.fingerprint == in_notebook(*sources).fingerprint
 
 
 def test_an_old_version_of_a_class_is_not_registered() -> None:
@@ -265,7 +375,7 @@ def test_an_old_version_of_a_class_is_not_registered() -> None:
 )
 def test_a_class_that_is_found_without_its_name_is_defined(lookup: str) -> None:
     answer = f"import sys\nclass Bully(Node):\n    state = lambda: {lookup}"
-    assert judged_state(in_notebook("class Job1(Message): pass", answer)) == ["Job1"]
+    assert judged_state(in_file("class Job1(Message): pass", answer)) == ["Job1"]
 
 
 @pytest.mark.parametrize("scope", ["globals()", "vars()", "locals()"])
@@ -300,18 +410,17 @@ def test_a_seed_for_the_random_numbers_of_a_constant_is_used() -> None:
     assert judged_state(program) == random.Random(4).random()
 
 
-def test_cells_that_ran_in_another_order_than_the_notebooks_still_register() -> None:
-    registration = "@describe.register\ndef _(value: int):\n    return 7"
-    expected = judged_state(in_notebook(ANSWER, registration))
-    assert judged_state(in_notebook(registration, ANSWER)) == expected
+def test_a_class_sees_all_of_a_cell_below_it_that_it_uses() -> None:
     early_reader = "class Bully(Node):\n    first = ALL[0]\n    state = lambda: Bully.first"
-    assert judged_state(in_notebook(early_reader, "ALL = []", "ALL.append(3)")) == 3
+    assert judged_state(in_notebook(early_reader, "ALL = []\nALL.append(3)")) == 3
 
 
-def test_an_error_in_loading_names_the_skipped_statement_before_it() -> None:
-    program = in_file("ALL = []", "ALL.apend(1)", "class Bully(Node):\n    first = ALL[0]")
-    with pytest.raises(CourseError, match=r"IndexError.*`ALL.apend\(1\)` in line 2 was skipped"):
-        run_program(program)
+def test_an_error_in_loading_names_the_statement_that_was_missed() -> None:
+    reader = "class Bully(Node):\n    first = ALL[0]"
+    with pytest.raises(CourseError, match=r"IndexError.*`ALL.apend\(1\)` in line 2 of f raises"):
+        run_program(in_file("ALL = []", "ALL.apend(1)", reader))
+    with pytest.raises(CourseError, match=r"IndexError.*`ALL.append\(1\)`.* is an experiment"):
+        run_program(in_notebook("ALL = []", "ALL.append(1)", reader))
 
 
 @contextmanager
@@ -356,4 +465,4 @@ def test_an_untouched_notebook_and_its_export_have_nothing_but_the_starter(name:
     for saved in (notebook, source_file.as_notebook(script.encode(), "export.py")):
         program = saved_program(lab, load(name).nodes, saved)
         assert Starter.of(lab).is_all_of(program.own)
-        assert not program.refused
+        assert not [*program.refused, *program.notes]

@@ -1,0 +1,81 @@
+"""Tells a learner which cells are the program, and where that may not be what they meant."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from labkit.course.program.definitions import Cell, Definitions, Statement
+from labkit.course.program.selection import Selection
+from labkit.engine.trace.descriptions import join_names
+
+# A report names this many statements of a kind. One often causes the others.
+MAX_NAMED_STATEMENTS = 4
+
+
+def judged_cells(selection: Selection, names: Collection[str]) -> str:
+    """Say which cells are the program, each by the lab's classes in it or else by a used name."""
+    definitions = selection.definitions
+    defined: dict[Cell, set[str]] = {}
+    selected = sorted([*selection.needed, *selection.added], key=definitions.positions.__getitem__)
+    for statement in selected:
+        if (cell := definitions.cell_of[statement]) in selection.cells:
+            defined.setdefault(cell, set()).update(statement.binds & cell.defined_names)
+    read_names = set().union(*(statement.reads for statement in selected))
+    titles = []
+    for cell, cell_names in defined.items():
+        shown = sorted(cell_names.intersection(names)) or sorted(cell_names & read_names)[:1]
+        prompt = f" ({cell.label})" if cell.has_prompt else ""
+        titles.append(", ".join(f"`{name}`" for name in shown) + prompt)
+    noun = "cell" if len(titles) == 1 else "cells"
+    return f"judged the {noun} with {join_names(titles)}" if titles else ""
+
+
+def doubtful_statements(
+    selection: Selection, names: Sequence[str], exempt: Collection[Statement]
+) -> list[str]:
+    """Name what changes a program in an experiment, or changes its classes beside a helper."""
+    definitions = selection.definitions
+    classes = [each for each in selection.needed if not each.binds.isdisjoint(names)]
+    class_cells = {definitions.cell_of[each] for each in classes}
+    repeated = {each.tree for each in selection.needed if each.replaces}
+    notes = []
+    for statement in definitions.statements:
+        cell = definitions.cell_of[statement]
+        if cell in class_cells or statement in exempt or statement.tree in repeated or not classes:
+            continue
+        changed = selection.changed_by(statement)
+        if statement in selection.added and (changed_classes := changed.intersection(names)):
+            notes.append(
+                f"{cell.cite(statement)} may change `{min(changed_classes)}`, and was judged because "
+                "your program uses something else in that cell. If it is an experiment, move it to "
+                "a cell of its own"
+            )
+        elif cell not in selection.cells and (name := _first_live(changed, statement, definitions)):
+            definition = definitions.last(name)
+            is_own = definition is not None and definitions.cell_of[definition] in selection.cells
+            notes.append(
+                f"{cell.cite(statement)} may change `{name}`, but its cell is an experiment and "
+                f"was not judged. To keep it, move it to the cell that defines "
+                f"`{name if is_own else min(classes[-1].binds)}`"
+            )
+    return shortened(notes)
+
+
+def _first_live(names: set[str], statement: Statement, definitions: Definitions) -> str:
+    """Return one of some names that has not been defined anew since a statement, or else ""."""
+    position = definitions.positions[statement]
+    for name in sorted(names):
+        last_positions = definitions.positions_of(name)
+        is_redefined = bool(last_positions) and last_positions[0] > position
+        has_old_value = name in statement.binds or definitions.positions_of(name, before=position)
+        if not (is_redefined and has_old_value):
+            return name
+    return ""
+
+
+def shortened(notes: Sequence[str]) -> list[str]:
+    """Return the first of some notes on statements, and say how many more there are."""
+    further_count = len(notes) - MAX_NAMED_STATEMENTS
+    if further_count < 2:
+        return list(notes)
+    return [*notes[:MAX_NAMED_STATEMENTS], f"the same holds for {further_count} further statements"]
