@@ -20,7 +20,7 @@ from labkit.course.program import source_file
 from labkit.course.program.answer import run_program
 from labkit.course.program.assembly import Program, read_notebook, saved_program
 from labkit.course.program.starter import Starter, count_gaps
-from labkit.engine.stdlib.quiet import quietly
+from labkit.engine.loading.cells import muted
 
 
 @dataclass(frozen=True)
@@ -31,7 +31,7 @@ class SavedAnswer:
         program: The lab's given code, and the classes that the learner has written.
         with_tests: The same, before the statements that fail or only assert were left out.
         file: The notebook or file from which the code comes.
-        origin: That file, in words for the learner.
+        origin: The file's name, in words for the learner.
         unwritten: For each of the other classes, why there is no code that could be used.
     """
 
@@ -105,7 +105,7 @@ def _without_tests(program: Program) -> Program:
     """Leave out the statements that fail or only assert, which could stop a module or a cell."""
     if not program.added:
         return program
-    with suppress(CourseError), quietly():  # Whoever uses the program meets that error again.
+    with suppress(CourseError), muted():  # Whoever uses the program meets that error again.
         run_program(program, module=ModuleType("submitted.saved.__main__"))
     added = program.added_statements
     assertions = [place for place in added if isinstance(added[place].code, ast.Assert)]

@@ -46,9 +46,9 @@ def doubtful_statements(
         changed = selection.changed_by(statement)
         if statement in selection.added and (changed_classes := changed.intersection(names)):
             notes.append(
-                f"{cell.cite(statement)} may change `{min(changed_classes)}`, and was judged because "
-                "your program uses something else in that cell. If it is an experiment, move it to "
-                "a cell of its own"
+                f"{cell.cite(statement)} may change `{min(changed_classes)}`, and was judged "
+                "because your program uses something else in that cell. If it is an experiment, "
+                "move it to a cell of its own"
             )
         elif cell not in selection.cells and (name := _first_live(changed, statement, definitions)):
             definition = definitions.last(name)

@@ -31,8 +31,8 @@ class Selection:
         needed: The statements that the lab's names depend on.
         used_names: The names that those bind or read, and the given ones.
         cells: The program's cells.
-        added: Their other statements that run, and what those depend on.
-        refused: Their statements that may not run, each with the reason.
+        added: The other statements of its cells that run, and what those depend on.
+        refused: The statements of its cells that may not run, each with the reason.
     """
 
     definitions: Definitions

@@ -123,7 +123,7 @@ def run_pieces(
             given = dict(namespace)
             continue
         try:
-            with _muted() if piece.is_added else nullcontext(), watch(piece.place):
+            with muted() if piece.is_added else nullcontext(), watch(piece.place):
                 exec(piece.code, namespace)
         except (Exception, SystemExit) as error:
             if not piece.is_added:
@@ -142,7 +142,7 @@ def _describe(error: BaseException) -> str:
 
 
 @contextmanager
-def _muted() -> Iterator[None]:
+def muted() -> Iterator[None]:
     """Discard what is printed or logged. A stream that the code keeps will work afterwards."""
     with quietly(), redirect_stdout(_Muted("stdout")), redirect_stderr(_Muted("stderr")):
         yield

@@ -42,7 +42,7 @@ def hand_out(source: Course, *options: str) -> Course:
 
 
 def draft(mark: int) -> str:
-    return f"MARK = {mark}\nBase = Node\nprint('this line only plays')\n{OWN}"
+    return f"MARK = {mark}\nBase = Node\nassert MARK != 'this line only plays'\n{OWN}"
 
 
 @pytest.mark.usefixtures("slow")

@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from labkit.authoring.hunts import Finding
 from labkit.authoring.measure import Measurement
@@ -138,3 +139,23 @@ def test_a_damaged_notebook_costs_only_the_text_on_the_page(lab):
     lab.notebook.write_text(json.dumps(notebook))
     page = terminal.write_page(lab, FILE, "<p>The report</p>").read_text("utf-8")
     assert "The report" in page and "notebook cannot be read" in page
+
+
+def test_a_pass_is_not_reused_after_statements_have_changed_places(lab):
+    classes = write().read_text()
+    FILE.write_text(f"{classes}\nONE = 1\nTWO = 2\n")
+    check(lab)
+    FILE.write_text(f"{classes}\nTWO = 2\nONE = 1\n")
+    _, runs = check(lab)
+    assert set(runs) == set(PARTS)
+
+
+def test_code_that_an_earlier_version_has_kept_under_another_key_is_not_kept_again(lab):
+    write()
+    check(lab)
+    (kept,) = progress.load_all(kept_code.KeptCode)
+    progress.delete(kept_code.KeptCode, kept.name, kept.key)
+    progress.save(replace(kept, key="0" * 64, version="1.1.0rc1"))
+    check(lab)
+    (record,) = progress.load_all(kept_code.KeptCode)
+    assert (record.key, record.file_name) == (kept.key, kept.file_name)
