@@ -13,7 +13,7 @@ MAX_NAMED_STATEMENTS = 4
 
 
 def judged_cells(selection: Selection, names: Collection[str]) -> str:
-    """Say which cells are the program, each by the lab's classes in it or else by a used name."""
+    """Say which cells are the program, each by one of the lab's classes or else by a used name."""
     definitions = selection.definitions
     defined: dict[Cell, set[str]] = {}
     selected = sorted([*selection.needed, *selection.added], key=definitions.positions.__getitem__)
@@ -23,9 +23,10 @@ def judged_cells(selection: Selection, names: Collection[str]) -> str:
     read_names = set().union(*(statement.reads for statement in selected))
     titles = []
     for cell, cell_names in defined.items():
-        shown = sorted(cell_names.intersection(names)) or sorted(cell_names & read_names)[:1]
-        prompt = f" ({cell.label})" if cell.has_prompt else ""
-        titles.append(", ".join(f"`{name}`" for name in shown) + prompt)
+        name = max(
+            cell_names.intersection(names) or cell_names & read_names or cell_names, default="*"
+        )
+        titles.append(f"`{name}` ({cell.label})" if cell.has_prompt else f"`{name}`")
     noun = "cell" if len(titles) == 1 else "cells"
     return f"judged the {noun} with {join_names(titles)}" if titles else ""
 

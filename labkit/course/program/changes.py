@@ -24,7 +24,7 @@ from labkit.course.program.definitions import (
 from labkit.course.program.imports import notebook_only_module
 
 # With these, a program can see in which order its classes and functions were defined.
-_INTROSPECTION = re.compile(r"'(__init_subclass__|__subclasses__|metaclass|globals|vars|modules)'")
+_INTROSPECTION = re.compile(r"'(__init_subclass__|__subclasses__|metaclass|globals|modules)'")
 
 
 def changed_names(statement: Statement, definitions: Definitions) -> set[str]:
@@ -44,8 +44,11 @@ def may_depend_on_order(code: Sequence[Statement], given: Sequence[Statement]) -
     definitions = [each for each in [*given, *code] if not isinstance(each.code, Import)]
     own_names = {name for statement in definitions for name in statement.binds}
     for statement in code:
-        for callee, arguments in _calls(list(evaluated_nodes(statement.code))):
-            if roots([callee]) != {"on"} and roots([callee, *arguments]) & own_names:
+        nodes = list(evaluated_nodes(statement.code))
+        decorators = [each for node in nodes for each in getattr(node, "decorator_list", ())]
+        only_reading = {each.func for each in decorators if isinstance(each, ast.Call)}  # `@on(X)`
+        for callee, arguments in _calls(nodes):
+            if roots([callee] if callee in only_reading else [callee, *arguments]) & own_names:
                 return True
     if any(_INTROSPECTION.search(statement.tree) for statement in definitions):
         return True
