@@ -8,7 +8,7 @@ the kernel has run.
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -19,20 +19,19 @@ from labkit.course.files import sealed
 from labkit.course.files.work import notebooks_in, short_path
 from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook
 from labkit.course.program.definitions import statements
-from labkit.course.program.kernel import answer_cells
+from labkit.course.program.placement import placed_cells
 from labkit.course.program.unrun_edits import (
     code_cells,
     presumed_file,
     reported_notebook_path,
     run_since_saving,
-    saved_cells_of,
     was_renamed,
 )
 from labkit.engine.trace.descriptions import join_names
 
 
 def file_to_judge(
-    lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], named_file: str | Path | None
+    lab: Lab, names: Sequence[str], notebook: dict[str, Any], named_file: str | Path | None
 ) -> tuple[Path, list[str]]:
     """Return the named or the open file, with a note for the learner if another could be open.
 
@@ -78,7 +77,7 @@ def file_to_judge(
     return chosen, [f'{note}. If you work in another file, name it: submit("{lab.name}", "FILE")']
 
 
-def file_to_compare(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> Path | None:
+def file_to_compare(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> Path | None:
     """Return the open file for `check`, or None if it is unclear which one that is."""
     file = presumed_file(notebook, lab.solved if sealed.solved() else lab.notebook)
     if file and file.is_file():
@@ -101,7 +100,7 @@ def added_notebooks(course: Course) -> list[Path]:
 
 
 def differs_from_kernel(
-    lab: Lab, saved: Program, notebook: Mapping[str, Any], file: Path | None
+    lab: Lab, saved: Program, notebook: dict[str, Any], file: Path | None
 ) -> bool:
     """Return whether the answer that the kernel has executed differs from the saved one."""
     executed = _executed_statements(lab, saved.names, notebook, file)
@@ -112,7 +111,7 @@ def has_unsaved_changes(
     lab: Lab, names: Sequence[str], notebook: dict[str, Any], file: Path
 ) -> bool:
     """Return whether a cell of the answer has run since a file was saved, and is not in it."""
-    program, _ = assemble(lab, names, answer_cells(notebook), saved=False)
+    program, _ = assemble(lab, names, placed_cells(notebook, file), saved=False)
     labels = {label for label, _ in program.cells}
     saved_cells = [cell.trees for cell in code_cells(file)]
     newer_cells = run_since_saving(file, notebook)
@@ -144,11 +143,9 @@ def _saved_statements(file: Path) -> set[str]:
 
 
 def _executed_statements(
-    lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], file: Path | None = None
+    lab: Lab, names: Sequence[str], notebook: dict[str, Any], file: Path | None = None
 ) -> set[str]:
-    program, _ = assemble(
-        lab, names, answer_cells(notebook), saved=False, layout=saved_cells_of(file)
-    )
+    program, _ = assemble(lab, names, placed_cells(notebook, file), saved=False)
     return _normalized_statements(program)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 from collections.abc import Collection, Sequence
 
 from labkit.course.program.definitions import Cell, Definitions, Statement
@@ -16,7 +17,7 @@ def judged_cells(selection: Selection, names: Collection[str]) -> str:
     """Say which cells are the program, each by one of the lab's classes or else by a used name."""
     definitions = selection.definitions
     defined: dict[Cell, set[str]] = {}
-    selected = sorted([*selection.needed, *selection.added], key=definitions.positions.__getitem__)
+    selected = sorted([*selection.needed, *selection.added], key=definitions.place_of)
     for statement in selected:
         if (cell := definitions.cell_of[statement]) in selection.cells:
             defined.setdefault(cell, set()).update(statement.binds & cell.defined_names)
@@ -38,16 +39,19 @@ def doubtful_statements(
     definitions = selection.definitions
     classes = [each for each in selection.needed if not each.binds.isdisjoint(names)]
     class_cells = {definitions.cell_of[each] for each in classes}
+    helper_cells = {definitions.cell_of[each] for each in selection.needed}
     repeated = {each.tree for each in selection.needed if each.replaces}
     notes = []
     for statement in definitions.statements:
         cell = definitions.cell_of[statement]
-        if cell in class_cells or statement in exempt or statement.tree in repeated or not classes:
+        is_exempt = cell.is_outdated or statement in exempt or statement.tree in repeated
+        if cell in class_cells or is_exempt or not classes:
             continue
-        changed = selection.changed_by(statement)
-        if statement in selection.added and (changed_classes := changed.intersection(names)):
+        changed = selection.changed_by(statement) - vars(builtins).keys()
+        unexpected = changed.intersection(names) if cell in helper_cells else changed
+        if statement in selection.added and unexpected:
             notes.append(
-                f"{cell.cite(statement)} may change `{min(changed_classes)}`, and was judged "
+                f"{cell.cite(statement)} may change `{min(unexpected)}`, and was judged "
                 "because your program uses something else in that cell. If it is an experiment, "
                 "move it to a cell of its own"
             )

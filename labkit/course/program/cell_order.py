@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+import ast
+from collections.abc import Collection, Iterable, Iterator
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -12,10 +13,7 @@ _Pair = tuple["Statement", "Statement"]  # The first should run before the secon
 
 
 def in_runnable_order(
-    definitions: Definitions,
-    needed: Collection[Statement],
-    added: Collection[Statement] = (),
-    layout: Sequence[Cell] = (),
+    definitions: Definitions, needed: Collection[Statement], added: Collection[Statement] = ()
 ) -> list[Statement]:
     """Order statements so that each cell follows the cells whose names it reads as it runs.
 
@@ -23,7 +21,6 @@ def in_runnable_order(
         definitions: The definitions from which the statements were selected.
         needed: The statements that must be able to run.
         added: Further statements. They move a cell only where that harms no other statement.
-        layout: Other versions of the cells, whose order these follow as far as they can.
     """
     cell_of = definitions.cell_of
     statements = _in_notebook_order(definitions, [*needed, *added])
@@ -31,25 +28,21 @@ def in_runnable_order(
     for statement in statements:
         statements_of.setdefault(cell_of[statement], []).append(statement)
 
-    def place_of(cell: Cell) -> int:
-        """Find the same cell in the layout, or else the one that shares the most names with it."""
-        matches = [
-            (cell.trees == other.trees, len(cell.defined_names & other.defined_names), place)
-            for place, other in enumerate(layout)
-        ]
-        return max(matches)[-1] if matches else 0
-
-    order = _CellOrder(sorted(statements_of, key=place_of))
+    order = _CellOrder(statements_of)
     for earlier, later in _prerequisites(definitions, needed):
         order.require(cell_of[earlier], before=cell_of[later])
-    if added or layout:
-        for earlier, later in [*_redefinitions(statements), *_prerequisites(definitions, added)]:
-            order.prefer(cell_of[earlier], before=cell_of[later])
+    # A test at the end of a cell must not undo the order that a setting below it relies on.
+    pairs = list(_prerequisites(definitions, added))
+    pairs.sort(key=lambda pair: definitions.place_of(pair[0]) > definitions.place_of(pair[1]))
+    if added or any(cell.place for cell in statements_of):
+        pairs[:0] = _redefinitions(definitions, needed, statements)
+    for earlier, later in pairs:
+        order.prefer(cell_of[earlier], before=cell_of[later])
     return [statement for cell in order.sorted() for statement in statements_of[cell]]
 
 
 def _in_notebook_order(definitions: Definitions, some: Iterable[Statement]) -> list[Statement]:
-    return sorted(some, key=definitions.positions.__getitem__)
+    return sorted(some, key=definitions.place_of)
 
 
 def _prerequisites(definitions: Definitions, statements: Iterable[Statement]) -> Iterator[_Pair]:
@@ -58,11 +51,19 @@ def _prerequisites(definitions: Definitions, statements: Iterable[Statement]) ->
             yield prerequisite, statement
 
 
-def _redefinitions(statements: Sequence[Statement]) -> Iterator[_Pair]:
-    """Keep the definitions of each name in order, so that the last one remains in force."""
+def _redefinitions(
+    definitions: Definitions, needed: Iterable[Statement], statements: Iterable[Statement]
+) -> Iterator[_Pair]:
+    """Keep the definitions of each needed name in order, so that the last one remains in force."""
+    names = {
+        name
+        for each in needed
+        if not isinstance(each.code, ast.Import | ast.ImportFrom)
+        for name in each.binds
+    }
     last_binders: dict[str, Statement] = {}
-    for statement in statements:
-        for name in sorted(statement.binds & last_binders.keys()):
+    for statement in sorted(statements, key=definitions.positions.__getitem__):
+        for name in sorted(statement.binds & names & last_binders.keys()):
             yield last_binders[name], statement
         last_binders |= dict.fromkeys(statement.binds, statement)
 

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
+from types import MappingProxyType
 
 from labkit.course.program.definitions import (
     Definitions,
@@ -17,20 +18,24 @@ from labkit.course.program.definitions import (
     Import,
     Statement,
     assigned_parts,
-    called_for_effect,
     evaluated_nodes,
+    global_reads,
     roots,
 )
 from labkit.course.program.imports import notebook_only_module
 
 # With these, a program can see in which order its classes and functions were defined.
 _INTROSPECTION = re.compile(r"'(__init_subclass__|__subclasses__|metaclass|globals|modules)'")
+# The methods of values that cannot change.
+_READING_METHODS = {
+    name for kind in (MappingProxyType, frozenset, str, tuple, type) for name in dir(kind)
+}
 
 
 def changed_names(statement: Statement, definitions: Definitions) -> set[str]:
     """Return the globals that a statement assigns, or whose objects it appears to change."""
     nodes = list(evaluated_nodes(statement.code))
-    names = _changed_by(nodes, definitions, callers=())
+    names = _changed_by(nodes, definitions, known={})
     if not isinstance(statement.code, FunctionOrClass | Import):
         names |= statement.binds
     for node in nodes:  # as in `for cls in (Client, Server): cls.timeout = 1`
@@ -45,10 +50,9 @@ def may_depend_on_order(code: Sequence[Statement], given: Sequence[Statement]) -
     own_names = {name for statement in definitions for name in statement.binds}
     for statement in code:
         nodes = list(evaluated_nodes(statement.code))
-        decorators = [each for node in nodes for each in getattr(node, "decorator_list", ())]
-        only_reading = {each.func for each in decorators if isinstance(each, ast.Call)}  # `@on(X)`
-        for callee, arguments in _calls(nodes):
-            if roots([callee] if callee in only_reading else [callee, *arguments]) & own_names:
+        decorators = {each for node in nodes for each in getattr(node, "decorator_list", ())}
+        for call in _calls(nodes):  # `@on(Ping)` only reads its argument.
+            if call not in decorators and roots([call.func, *call.args]) & own_names:
                 return True
     if any(_INTROSPECTION.search(statement.tree) for statement in definitions):
         return True
@@ -56,55 +60,56 @@ def may_depend_on_order(code: Sequence[Statement], given: Sequence[Statement]) -
 
 
 def _changed_by(
-    nodes: Sequence[ast.AST], definitions: Definitions, callers: Collection[Function]
+    nodes: Sequence[ast.AST], definitions: Definitions, known: dict[Function, set[str]]
 ) -> set[str]:
-    """Return the names, local or global, whose objects some code or what it calls may change."""
+    """Return the names, local or global, whose objects some code or what it calls may change.
+
+    `known` has the result for each function that has been visited.
+    """
     names = roots(assigned_parts(nodes))
     names.update(*(node.names for node in nodes if isinstance(node, ast.Global)))
-    for_effect = {
-        node.value.func
-        for node in nodes
-        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Call)
-    }
-    for_effect.update(called_for_effect(nodes))
-    for callee, arguments in _calls(nodes):
-        function = _function_called(callee, definitions)
-        if function is None and callee in for_effect:
-            names |= _changed_by_unknown(callee, arguments, definitions)
-        elif function is not None and function not in callers:
-            body = list(ast.walk(function))
-            changed = _changed_by(body, definitions, [*callers, function])
-            parameters = [parameter.arg for parameter in function.args.args]
-            if "classmethod" in map(ast.unparse, function.decorator_list):
-                arguments = [callee, *arguments]
-            passed = zip(parameters, arguments, strict=False)
-            names |= roots(argument for parameter, argument in passed if parameter in changed)
-            names |= changed.difference(parameters)
+    unused_results = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    for call in _calls(nodes):
+        function = _function_called(call.func, definitions)
+        if function is None:
+            if call in unused_results or not hasattr(call, "lineno"):  # as for a decorator
+                names |= _changed_by_unknown(call, definitions)
+            continue
+        if function not in known:
+            known[function] = set()
+            known[function] = _changed_by(list(ast.walk(function)), definitions, known)
+        parameters = [parameter.arg for parameter in function.args.args]
+        is_of_class = "classmethod" in map(ast.unparse, function.decorator_list)
+        passed = dict(
+            zip(parameters, [call.func, *call.args] if is_of_class else call.args, strict=False)
+        )
+        passed |= {str(keyword.arg): keyword.value for keyword in call.keywords}
+        names |= roots(passed[name] for name in known[function] & passed.keys())
+        names |= known[function] & global_reads(function)
     return names
 
 
-def _changed_by_unknown(
-    callee: ast.expr, arguments: Sequence[ast.expr], definitions: Definitions
-) -> set[str]:
+def _changed_by_unknown(call: ast.Call, definitions: Definitions) -> set[str]:
     """Return `x` for `x.append(1)` and `heappush(x, 1)`, whose code is not in the notebook."""
-    origin = next((_code_of(name, definitions) for name in roots([callee])), None)
+    origin = next((_code_of(name, definitions) for name in roots([call.func])), None)
     if not isinstance(origin, Import):
-        return roots([callee]) if isinstance(callee, ast.Attribute) else set()
-    if notebook_only_module(origin) or "print" in ast.unparse(callee):
+        is_method = isinstance(call.func, ast.Attribute) and call.func.attr not in _READING_METHODS
+        return roots([call.func]) if is_method else set()
+    if notebook_only_module(origin) or "print" in ast.unparse(call.func):
         return set()
     values = {
-        name: getattr(_code_of(name, definitions), "value", None) for name in roots(arguments[:1])
+        name: getattr(_code_of(name, definitions), "value", None) for name in roots(call.args[:1])
     }
     return {name for name, value in values.items() if not isinstance(value, ast.Constant | None)}
 
 
-def _calls(nodes: Sequence[ast.AST]) -> Iterator[tuple[ast.expr, list[ast.expr]]]:
-    """Yield what some code calls, with the positional arguments. A decorator is called too."""
+def _calls(nodes: Sequence[ast.AST]) -> Iterator[ast.Call]:
+    """Yield the calls in some code. A decorator is called too, in a call that has no line."""
     for node in nodes:
         if isinstance(node, ast.Call):
-            yield node.func, node.args
-        elif isinstance(node, FunctionOrClass):
-            yield from ((decorator, []) for decorator in node.decorator_list)
+            yield node
+        for decorator in getattr(node, "decorator_list", ()):
+            yield ast.Call(decorator.func if isinstance(decorator, ast.Call) else decorator)
 
 
 def _function_called(callee: ast.expr, definitions: Definitions) -> Function | None:

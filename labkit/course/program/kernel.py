@@ -31,12 +31,15 @@ def executed_cells(notebook: Mapping[str, Any]) -> list[Cell]:
     ]
 
 
-def answer_cells(notebook: Mapping[str, Any]) -> list[Cell]:
+def answer_cells(
+    notebook: Mapping[str, Any], saved_trees: frozenset[str] = frozenset()
+) -> list[Cell]:
     """Return the executed cells from which a lab's program is assembled.
 
     The grader runs each cell once, so only its latest run counts. Jupyter does not tell a kernel
     that cells were split or merged, though. So a definition that has vanished from its cell, or
-    along with it, is still there for the statements that need it.
+    along with it, is still there for the statements that need it. The settings
+    beside it stay if their trees are among the `saved_trees`.
     """
     executed = executed_cells(notebook)
     ids = cell_ids(notebook)
@@ -48,9 +51,10 @@ def answer_cells(notebook: Mapping[str, Any]) -> list[Cell]:
         cell_id = ids.get(cell.label)
         if cell_id is None:  # Some hosts send no ids, and the first cells have none.
             if cell.source not in later_sources:
-                cells.append(_without_id(cell))
+                cells.append(cell)
         elif cell_id in later_names or cell_id in deleted_ids:
-            cells.append(_remains_of(cell, frozenset(later_names.get(cell_id, ()))))
+            rebound_names = frozenset(later_names.get(cell_id, ()))
+            cells.append(_remains_of(cell, rebound_names, saved_trees.intersection(cell.trees)))
         else:
             cells.append(cell)
         later_sources.add(cell.source)
@@ -60,17 +64,13 @@ def answer_cells(notebook: Mapping[str, Any]) -> list[Cell]:
 
 
 @lru_cache(maxsize=4096)
-def _without_id(cell: Cell) -> Cell:
-    return replace(cell, may_be_outdated=True)
-
-
-@lru_cache(maxsize=4096)
-def _remains_of(cell: Cell, rebound_names: frozenset[str]) -> Cell:
+def _remains_of(cell: Cell, rebound_names: frozenset[str], saved_trees: frozenset[str]) -> Cell:
     """Return the definitions in an earlier run of a cell that no later run of it has replaced."""
     definitions = [
         statement
         for statement in cell.statements
-        if statement.replaces and statement.binds - rebound_names - statement.eager
+        if (statement.replaces and statement.binds - rebound_names - statement.eager)
+        or (statement.tree in saved_trees and not statement.binds)
     ]
     return replace(Cell.parse(cell.label, cell.only(definitions)), is_outdated=True)
 

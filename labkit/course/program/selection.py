@@ -53,7 +53,6 @@ def select_program(
     *,
     given: Sequence[Statement] = (),
     passive: Collection[Statement] = (),
-    layout: Sequence[Cell] = (),
 ) -> Selection:
     """Select the program that defines some names.
 
@@ -62,10 +61,9 @@ def select_program(
         names: The names that the program must define.
         given: The lab's given code, which runs first.
         passive: The statements that run only if another one needs them.
-        layout: For a kernel's history, the cells of the saved notebook, which tell what is below.
     """
     given_names = GivenNames(given)
-    overrides = _overrides(definitions, names, layout)
+    overrides = _overrides(definitions, names, given_names.own)
     while True:
         definitions.disregard(overrides)
         selection = _select(definitions, names, given_names, passive)
@@ -78,45 +76,38 @@ def select_program(
 
 
 def _overrides(
-    definitions: Definitions, names: Sequence[str], layout: Sequence[Cell]
+    definitions: Definitions, names: Sequence[str], given_names: Collection[str]
 ) -> dict[Statement, set[str]]:
     """Return the assignments that only try out another value, each with the variables concerned.
 
-    A variable keeps its value if it stands beside one of the classes, and below the last of them.
+    A variable keeps its value if it is given or stands beside one of the classes, and below the
+    last of them. What a kernel retains of an old cell never replaces a current value.
     """
     classes = [each for each in definitions.select(names) if not each.binds.isdisjoint(names)]
     class_cells = {definitions.cell_of[each] for each in classes}
-    last_class = max((definitions.positions[each] for each in classes), default=0)
-    saved_sides = _saved_sides(layout, names)
-
-    def is_below(statement: Statement) -> bool:
-        has_run_later = definitions.positions[statement] > last_class
-        return saved_sides.get(definitions.cell_of[statement].trees, has_run_later)
-
-    overrides = {}
-    beside_class: set[str] = set()
-    defined: set[str] = set()
-    for statement in sorted(definitions.statements, key=is_below):
-        cell = definitions.cell_of[statement]
-        if cell in class_cells:
-            beside_class |= statement.binds
+    last_class = max(map(definitions.place_of, classes), default=(0, 0))
+    fixed_names = set(given_names)
+    overrides: dict[Statement, set[str]] = {}
+    for statement in definitions.statements:
+        if definitions.cell_of[statement] in class_cells:
+            fixed_names |= statement.binds
         elif not isinstance(statement.code, FunctionOrClass | Import):
-            settled = beside_class | defined if is_below(statement) else beside_class
-            if variables := statement.binds & settled:
-                overrides[statement] = variables
-        if not (cell.is_outdated or cell.may_be_outdated) or cell.trees in saved_sides:
-            defined |= statement.binds
-    return overrides
+            overrides[statement] = statement.binds & fixed_names
 
-
-def _saved_sides(layout: Sequence[Cell], names: Sequence[str]) -> dict[tuple[str, ...], bool]:
-    """Return whether each saved cell is below the last class, by its trees."""
-    sides = {}
-    is_below = True
-    for cell in reversed(layout):
-        is_below &= cell.defined_names.isdisjoint(names)
-        sides[cell.trees] = is_below
-    return sides
+    first_cells: dict[str, Cell] = {}  # the highest current cell that binds each name
+    for statement in sorted(definitions.statements, key=definitions.place_of):
+        if not (cell := definitions.cell_of[statement]).is_outdated:
+            first_cells |= dict.fromkeys(statement.binds - first_cells.keys(), cell)
+    for statement, variables in overrides.items():
+        cell = definitions.cell_of[statement]
+        for name in statement.binds & first_cells.keys():
+            first_cell = first_cells[name]
+            is_same = cell is first_cell or (
+                cell.place is not None and cell.place == first_cell.place
+            )
+            if cell.is_outdated or (definitions.place_of(statement) > last_class and not is_same):
+                variables.add(name)
+    return {statement: variables for statement, variables in overrides.items() if variables}
 
 
 def _select(

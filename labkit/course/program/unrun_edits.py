@@ -16,6 +16,7 @@ from labkit.course.files import sealed
 from labkit.course.program.assembly import Program, assemble, read_notebook
 from labkit.course.program.definitions import Cell, Definitions, Import, Statement, versions
 from labkit.course.program.kernel import answer_cells
+from labkit.course.program.placement import placed_cells, saved_cells
 from labkit.run_times import cell_ids, deletion_times, run_times
 
 # Jupyter does not tell a kernel that cells were merged, or edited without being run.
@@ -69,14 +70,14 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], file: Path |
         older_cells = {label for label, run_at in times.items() if run_at < saved_at}
         if not older_cells:
             return ""
-        saved_cells = code_cells(file)
+        written_cells = code_cells(file)
     except OSError, CourseError:
         return ""  # The file is only consulted to help, so it need not exist.
 
     definitions = Definitions(answer_cells(notebook))
     for statement in definitions.select(names):
         label = definitions.cell_of[statement].label
-        if label in older_cells and (name := _edited_name(statement, saved_cells)):
+        if label in older_cells and (name := _edited_name(statement, written_cells)):
             return (
                 f"You have edited or deleted the `{name}` that ran as {label}. This result is for "
                 "the old code. Run the cell that defines it now, then this one again. If this "
@@ -85,17 +86,12 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], file: Path |
     return ""
 
 
-def saved_cells_of(file: Path | None) -> list[Cell]:
-    """Return the code cells of a running notebook's file, or none if that cannot be read."""
-    try:
-        return [] if file is None else code_cells(file)
-    except OSError, CourseError:
-        return []
-
-
 def find_unsaved_statement(program: Program, file: Path | None) -> str:
     """Return a warning if the saved notebook lacks a setting of a kernel's program, or else ""."""
-    saved_trees = {statement.tree for cell in saved_cells_of(file) for statement in cell.statements}
+    try:
+        saved_trees = {tree for cell in code_cells(file) for tree in cell.trees} if file else set()
+    except OSError, CourseError:
+        return ""
     for place, statement in program.added_statements.items():
         if saved_trees and place in program.settings and statement.tree not in saved_trees:
             return (
@@ -104,15 +100,6 @@ def find_unsaved_statement(program: Program, file: Path | None) -> str:
                 "kernel and run all cells."
             )
     return ""
-
-
-def deleted_statements(notebook: dict[str, Any], file: Path | None) -> set[str]:
-    """Return the trees of the statements that have run, and were gone when the file was saved."""
-    if file is None or not (saved_cells := saved_cells_of(file)):
-        return set()
-    current_cells = [*saved_cells, *run_since_saving(file, notebook)]
-    trees = {statement.tree for cell in answer_cells(notebook) for statement in cell.statements}
-    return trees.difference(each.tree for cell in current_cells for each in cell.statements)
 
 
 def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any], file: Path) -> str:
@@ -134,9 +121,7 @@ def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any],
         current_cells, _ = _current_cells(file, notebook)  # A new cell may be anywhere.
     except OSError, CourseError:
         return ""
-    program, executed = assemble(
-        lab, names, answer_cells(notebook), saved=False, layout=current_cells
-    )
+    program, executed = assemble(lab, names, placed_cells(notebook, file), saved=False)
     saved_program, written = assemble(lab, names, current_cells, saved=True)
     written_versions = versions(written.cell_of)
     graded_versions = versions(written.select(saved_program.used_names))
@@ -163,13 +148,11 @@ def find_second_definitions(
     This takes the arguments of `find_hidden_answer`, and returns a warning for the learner or "".
     """
     try:
-        saved_cells, new_cells = _current_cells(file, notebook) if file else ([], [])
+        old_cells, new_cells = _current_cells(file, notebook) if file else ([], [])
     except OSError, CourseError:
         return ""
-    program, executed = assemble(
-        lab, names, answer_cells(notebook), saved=False, layout=saved_cells
-    )
-    _, written = assemble(lab, names, saved_cells + new_cells, saved=False)
+    program, executed = assemble(lab, names, placed_cells(notebook, file), saved=False)
+    _, written = assemble(lab, names, old_cells + new_cells, saved=False)
     selected = executed.select(program.used_names)
     checked_versions = versions(selected)
     written_versions = versions(written.cell_of)
@@ -229,12 +212,8 @@ def _current_cells(file: Path, notebook: dict[str, Any]) -> tuple[list[Cell], li
     """
     ids = cell_ids(notebook)
     labels = {cell_id: label for label, cell_id in ids.items()}
-    saved_ids = []
-    sources = {}
-    for index, cell in enumerate(read_notebook(file.read_bytes())["cells"]):
-        if cell.get("cell_type") == "code" or cells.role(cell) == "solution":
-            saved_ids.append(str(cell.get("id", f"cell {index}")))
-            sources[saved_ids[-1]] = cells.source_of(cell)
+    sources = {cell_id: cell.source for cell_id, cell in saved_cells(file).items()}
+    saved_ids = list(sources)
 
     # Some hosts send no ids, and VS Code sends others than those in the file.
     has_saved_ids = not labels.keys().isdisjoint(saved_ids)
@@ -247,7 +226,7 @@ def _current_cells(file: Path, notebook: dict[str, Any]) -> tuple[list[Cell], li
     sources |= {old: "" for old, time in deletion_times(notebook).items() if time >= saved_at}
 
     current = {key: Cell.parse(labels.get(key, ""), source) for key, source in sources.items()}
-    return [current.pop(key) for key in dict.fromkeys(saved_ids)], list(current.values())
+    return [current.pop(key) for key in saved_ids], list(current.values())
 
 
 def _may_be_split(old_source: str, new_cell: Cell) -> bool:
@@ -281,17 +260,17 @@ def code_cells(file: Path) -> list[Cell]:
 
 def code_sources(file: Path) -> list[str]:
     """Return the texts of a saved notebook's code cells. This raises like `code_cells`."""
-    saved_cells = read_notebook(file.read_bytes())["cells"]
-    return [cells.source_of(cell) for cell in saved_cells if cell.get("cell_type") == "code"]
+    written_cells = read_notebook(file.read_bytes())["cells"]
+    return [cells.source_of(cell) for cell in written_cells if cell.get("cell_type") == "code"]
 
 
-def _edited_name(executed: Statement, saved_cells: Sequence[Cell]) -> str:
+def _edited_name(executed: Statement, written_cells: Sequence[Cell]) -> str:
     """Return a name that the saved cells define, but never as this statement does, or else ""."""
     if isinstance(executed.code, Import):
         return ""  # Notebooks import a name again wherever they need it, in varying company.
     executed_tree = executed.tree
     for name in sorted(executed.binds):
-        defining_cells = [cell for cell in saved_cells if cell.defines(name)]
+        defining_cells = [cell for cell in written_cells if cell.defines(name)]
         saved_trees = {statement.tree for cell in defining_cells for statement in cell.statements}
         if defining_cells and executed_tree not in saved_trees:
             return name

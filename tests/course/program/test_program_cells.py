@@ -236,6 +236,7 @@ def test_generated_programs_behave_as_in_python(seed: int) -> None:
         ("TABLE.update(a=1)", "TABLE"),
         ("Settings.use(1)", "Settings"),
         ("Ping.extra = 1", "Ping"),
+        ("T *= 10", "T"),
         ("import heapq\nheapq.heappush(ITEMS, 1)", "ITEMS"),
         ("from bisect import insort\ninsort(ITEMS, 1)", "ITEMS"),
         ("for cls in (Bully, Settings):\n    cls.limit = 1", "Bully"),
@@ -260,6 +261,9 @@ def test_an_experiment_that_would_change_the_program_is_named(experiment: str, n
         "class Broken(Bully):\n    limit = 5\nBroken.limit = 6",
         "import time\ntime.sleep(COUNT)",
         "from pprint import pprint\npprint(TABLE)",
+        "TABLE.keys()",
+        "def demo():\n    ITEMS = []\n    ITEMS.append(1)\ndemo()",
+        "repr = 5",
         "COUNT = 0",
     ],
 )
@@ -282,8 +286,17 @@ def test_a_helpers_cell_runs_whole_although_a_scratch_cell_has_its_variable() ->
     assert judged_state(program) == 3 and "SystemExit" not in "".join(program.own)
 
 
-def test_a_loop_does_not_bring_the_cell_of_another_loop_over_its_variable() -> None:
-    answer = f"{ANSWER}\nfor n in range(2):\n    ITEMS.append(n)"
+@pytest.mark.parametrize(
+    "code",
+    [
+        "for n in range(2):\n    ITEMS.append(n)",
+        "try:\n    1 / 0\nexcept ZeroDivisionError as n:\n    print(n)",
+        "class Limits:\n    n = 1\n    most = 2 * n",
+        "import typing\nclass Ack(Message):\n    status: typing.Literal['n', 'y']",
+    ],
+)
+def test_a_name_that_is_not_read_brings_no_cell(code: str) -> None:
+    answer = f"{ANSWER}\n{code}"
     assert in_notebook("for n in (5, 6):\n    print(n)", answer).own == in_notebook(answer).own
 
 
@@ -341,22 +354,6 @@ def test_mere_definitions_keep_the_digest_that_is_stored_with_their_scores() -> 
     one, answer = "def one(): pass", "class Bully(Node):\n    @on(Ping)\n    def ping(self): one()"
     digests = {in_file(one, answer).digest[:12], in_notebook(answer, one).digest[:12]}
     assert digests == {"844646193742"}
-
-
-def test_a_history_is_judged_in_the_order_of_the_saved_cells() -> None:
-    sources = [
-        "N = 1",
-        STEPS.replace("two", "two, N"),
-        "@step\ndef one(): pass",
-        "@step\ndef two(): pass",
-        "N = 9",
-    ]
-    layout = [Cell.parse("", source) for source in sources]
-    history = [Cell.parse(f"In [{index}]", sources[index]) for index in (0, 4, 1, 3, 2)]
-    executed, _ = assemble(LAB, ["Bully"], history, saved=False, layout=layout)
-    steps, *_, constant = judged_state(executed)
-    assert (steps, constant) == (["one", "two"], 1)
-    assert executed.fingerprint == in_notebook(*sources).fingerprint
 
 
 def test_an_old_version_of_a_class_is_not_registered() -> None:

@@ -1,0 +1,71 @@
+"""Works out where the cells that a kernel has run stand in their notebook.
+
+The grader reads a notebook from top to bottom, so `check` needs that order too. The saved file has
+it for the cells that it holds. Any other cell is taken to be below those, by its first run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from labkit.catalog import CourseError, cells
+from labkit.course.program.assembly import read_notebook
+from labkit.course.program.definitions import Cell, FunctionOrClass
+from labkit.course.program.kernel import answer_cells, executed_cells
+from labkit.run_times import cell_ids, run_times
+
+
+def placed_cells(notebook: dict[str, Any], file: Path | None) -> list[Cell]:
+    """Return the `answer_cells` of the notebook with these globals, each with its `place`."""
+    try:
+        saved = saved_cells(file) if file else {}
+        saved_at = file.stat().st_mtime if file else 0
+    except OSError, CourseError:
+        saved, saved_at = {}, 0
+    times = run_times(notebook)
+    places = _places(executed_cells(notebook), cell_ids(notebook), saved)
+    saved_versions = {cell.trees for cell in saved.values()}
+
+    def has_gone(cell: Cell) -> bool:
+        """Some hosts never tell a kernel that an experiment has been deleted."""
+        is_old = times.get(cell.label, saved_at) < saved_at
+        has_code = any(isinstance(each.code, FunctionOrClass) for each in cell.statements)
+        return is_old and cell.trees not in saved_versions and not has_code
+
+    return [
+        replace(cell, place=places[cell.label], is_outdated=cell.is_outdated or has_gone(cell))
+        for cell in answer_cells(notebook, frozenset().union(*saved_versions))
+    ]
+
+
+def saved_cells(file: Path) -> dict[str, Cell]:
+    """Return the cells of a notebook that the grader reads, by id, or raise `OSError`."""
+    return {
+        str(cell.get("id", f"cell {index}")): Cell.parse("", cells.source_of(cell))
+        for index, cell in enumerate(read_notebook(file.read_bytes())["cells"])
+        if cell.get("cell_type") == "code" or cells.role(cell) == "solution"
+    }
+
+
+def _places(
+    runs: Sequence[Cell], ids: Mapping[str, str], saved: Mapping[str, Cell]
+) -> dict[str, int]:
+    """Return the place of each run's cell, by the run's label."""
+    by_id = {cell_id: place for place, cell_id in enumerate(saved)}
+    by_trees = {cell.trees: place for place, cell in reversed(list(enumerate(saved.values())))}
+    by_names: dict[frozenset[str], int] = {}
+    places = {}
+    for new_place, run in enumerate(runs, len(saved)):
+        if cell_id := ids.get(run.label):  # VS Code sends other ids than those in the file.
+            place = by_id.setdefault(cell_id, by_trees.get(run.trees, new_place))
+        else:  # It is taken for an edit of the last cell whose names it all defines again.
+            edited = (by_names[names] for names in reversed(by_names) if names <= run.defined_names)
+            place = by_trees.get(run.trees, next(edited, new_place))
+        if names := frozenset(run.defined_names):
+            by_names.pop(names, None)
+            by_names[names] = place
+        places[run.label] = place
+    return places

@@ -1,0 +1,91 @@
+"""`check` takes the grader's program from a kernel, in whatever order the cells have run."""
+
+import json
+import os
+import random
+import time
+
+import pytest
+
+from labkit.course.program.answer import executed_program, run_program
+from labkit.course.program.assembly import saved_program
+from labkit.course.program.given import given_source
+from labkit.run_times import run_times
+from tests.harness.courses import notebook
+from tests.harness.suites import COURSE
+
+LAB = COURSE.lab("bully")
+ANSWER = "class Bully(Node):\n    state = lambda: (GAP, WIDE, STEPS, one(), two())"
+CELLS = {
+    "constants": "GAP = 1",
+    "table": "STEPS = []\ndef step(f):\n    STEPS.append(f.__name__)\n    return f",
+    "one": "@step\ndef one(): return 1",
+    "two": "@step\ndef two(): return 2",
+    "answer": f"WIDE = 2 * GAP\n{ANSWER}",
+    "what if": "GAP = 9\nWIDE = 9",
+    "patch": "Bully.state = None\nSTEPS.clear()",
+    "sweep": "for GAP in (3, 4):\n    Cluster(Bully, size=1)",
+}
+STATE = (1, 2, ["one", "two"], 1, 2)
+
+
+def save(file, sources):
+    cells = [{"id": id, "cell_type": "code", "source": text} for id, text in sources.items()]
+    file.write_text(json.dumps({"cells": cells}))
+    os.utime(file, (time.time(),) * 2)
+    return {"cells": cells}
+
+
+def checked(file, *steps, has_ids=True):
+    """Run each pair of an id and a text, save each dict of those, and return `check`'s program."""
+    with notebook() as session:
+        run_times(session.shell.user_ns)
+        for step in [("given", given_source(LAB)), *steps]:
+            if isinstance(step, dict):
+                save(file, step)
+            else:
+                cell_id = step[0] if has_ids else None
+                session.shell.run_cell(step[1], store_history=True, cell_id=cell_id).raise_error()
+        return executed_program(LAB, ["Bully"], session.shell.user_ns, file)
+
+
+def state_of(program):
+    return run_program(program)("Bully").state()
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("has_ids", [True, False])
+@pytest.mark.parametrize("seed", range(5))
+def test_running_cells_again_changes_nothing(seed, has_ids, tmp_path):
+    file = tmp_path / "bully.ipynb"
+    reruns = random.Random(seed).choices(list(CELLS.items()), k=8)
+    program = checked(file, *CELLS.items(), *reruns, CELLS, has_ids=has_ids)
+    graded = saved_program(LAB, ["Bully"], save(file, CELLS))
+    assert state_of(program) == state_of(graded) == STATE
+    assert program.fingerprint == graded.fingerprint
+
+
+PROGRAM = dict(list(CELLS.items())[:5])
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("has_ids", [True, False])
+def test_an_unsaved_edit_of_a_constant_counts(has_ids, tmp_path):
+    steps = [*PROGRAM.items(), PROGRAM, ("constants", "GAP = 5")]
+    program = checked(tmp_path / "bully.ipynb", *steps, has_ids=has_ids)
+    assert state_of(program)[:2] == (5, 10) and not program.notes
+
+
+@pytest.mark.usefixtures("slow")
+def test_an_unsaved_cell_stays_an_experiment_when_the_answer_runs_again(tmp_path):
+    steps = [*PROGRAM.items(), PROGRAM, ("new", "GAP = 5"), ("answer", CELLS["answer"])]
+    program = checked(tmp_path / "bully.ipynb", *steps)
+    assert state_of(program) == STATE and "`GAP = 5` in line 1 of In [7]" in program.notes[0]
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_half_of_a_split_cell_that_has_not_run_again_keeps_its_settings(tmp_path):
+    upper = "TABLE = []\nTABLE.append(1)"
+    lower = "class Bully(Node):\n    state = lambda: TABLE"
+    steps = [("answer", f"{upper}\n{lower}"), {"new": upper, "answer": lower}, ("answer", lower)]
+    assert state_of(checked(tmp_path / "bully.ipynb", *steps)) == [1]
