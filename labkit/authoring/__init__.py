@@ -49,6 +49,7 @@ from labkit.checkers.histories.semantics import refused
 from labkit.checkers.runs.plain_data import hash_key, nested_values
 from labkit.engine.data.values import plain
 from labkit.engine.trace.descriptions import brief, id_list
+from labkit.engine.trace.measured_memory import MeasuredMemory
 from labkit.explore.runs.properties import invariant
 from labkit.explore.scenarios.draws import Range
 from labkit.explore.scenarios.nemeses import (
@@ -87,6 +88,7 @@ __all__ = [
     "Hunt",
     "Loss",
     "Measure",
+    "MeasuredMemory",
     "MessageCount",
     "MessageLoss",
     "Nemesis",

@@ -95,6 +95,10 @@ class Gate:
             return "disk"
         return "slow"
 
+    def queued_calls(self) -> list[tuple[Callable[[Any], Any], Any]]:
+        """Return the callback and the argument of each call that waits."""
+        return [(callback, argument) for _, callback, argument in self._queue]
+
     def show(self, event: RawEvent) -> None:
         """Record a state change once the node's preceding disk writes are durable.
 

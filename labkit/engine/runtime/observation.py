@@ -6,13 +6,14 @@ as `ProcessInContext`. Any other cluster uses the plain `Process`, and so pays n
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import Any, Literal, Protocol
 
 from labkit.engine.runtime.process import Process
 from labkit.engine.runtime.timers import Timer
+from labkit.engine.trace.measured_memory import Holding
 from labkit.engine.trace.trace import Trace
 
 NodeStepKind = Literal["boot", "message", "timer", "wakeup"]
@@ -103,6 +104,10 @@ class ProcessInContext(Process):
                 super().deliver(message, sender, call, reply)
         finally:
             self._context = context
+
+    def measure_memory(self, keys: Collection[str]) -> tuple[Holding, ...]:
+        with self._context or nullcontext():  # The class then has this boot's attributes.
+            return super().measure_memory(keys)
 
 
 class _ObservedProcessInContext(ProcessInContext, ObservedProcess):

@@ -8,7 +8,7 @@ trace.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any, Protocol
 
 from labkit.engine.data.kinds import RawEvent
@@ -16,6 +16,7 @@ from labkit.engine.data.kinds import RawEvent
 if TYPE_CHECKING:
     from labkit.engine.network.gate import Gate
     from labkit.engine.runtime.process import Process
+    from labkit.engine.trace.measured_memory import Holding
 
 Send = Callable[..., None]  # send(to, msg, _call=None, _reply=None)
 
@@ -46,6 +47,7 @@ class ProcessHandle(Protocol):
     def stop(self) -> None: ...
     def awaits(self, callback: Callable[[Any], Any], argument: Any, due: float) -> bool | None: ...
     def late(self, callback: Callable[[Any], Any], argument: Any, due: float) -> None: ...
+    def measure_memory(self, keys: Collection[str]) -> tuple[Holding, ...]: ...
 
 
 class World(Protocol):
