@@ -19,6 +19,7 @@ from labkit.authoring import (
     Envelope,
     Evidence,
     Fields,
+    MeasuredMemory,
     Past,
     Rule,
     Step,
@@ -54,6 +55,9 @@ READERS = ("pam", "tom", "ivy")
 READS_PER_USER = 12
 LARGE_VALUE = 20_000  # bytes
 MAX_COPIES = 5  # how often a large value may be on its owner's disk, saved replies included
+# The further room in a server's memory. Its variables may still have the last shard that it has
+# handled, in two encodings, with the large value and its saved reply in each.
+SPARE_BYTES = 90_000
 Explain = Callable[[Past, Call], Cause]
 
 
@@ -527,6 +531,16 @@ def _has_key(data: Any, key: str) -> bool:
     return any(isinstance(value, dict) and key in value for value in nested_values(data))
 
 
+def _has_combined_key(past: Past, data: Any, key: str) -> bool:
+    """Return whether some data has a key's value under a longer name, such as "3/apples"."""
+    tables = [value for value in nested_values(data) if isinstance(value, dict)]
+    entries = [entry for table in tables for name, entry in table.items() if key in str(name)]
+    texts = [value for value in nested_values(entries) if isinstance(value, str)]
+    writes = [call for call in past.calls if call.kind in ("Put", "Append")] if texts else []
+    values = [write.request["value"] for write in writes if write.request["key"] == key]
+    return any(value in text for value in values if value for text in texts)
+
+
 def _last_write(past: Past, server: str, key: str | None = None) -> Step:
     """Return the last step in which a server wrote a key of the store to disk, or else anything."""
     writes = [step for step in past.steps(server) if step.written]
@@ -550,7 +564,8 @@ def _leftover_key(past: Past, server: str, key: str, location: str, fact: Eviden
     new_owner = owner(past, shard)
     kept = f"{server} still has {key!r} {location}"
     facts = [fact, *cite_last_move(past, shard), *cite_last_transfer(past, server, shard)]
-    if _has_key([past.disk.get(new_owner), past.state.get(new_owner)], key):
+    new_owners_data = [past.disk.get(new_owner), past.state.get(new_owner)]
+    if _has_key(new_owners_data, key) or _has_combined_key(past, new_owners_data, key):
         hint = (
             f"{new_owner} has that key too. Does {server} learn that the hand-over is complete, "
             "even after a lost message or a restart, and does it then delete its copy?"
@@ -582,16 +597,48 @@ def _find_leftover(past: Past, server: str, owners: list[Any]) -> Leftover | Non
             fact = cite(write, f"{server} writes {key!r} to its disk")
             return _leftover_key(past, server, key, location, fact)
 
+    for key in foreign_keys:
+        if _has_combined_key(past, past.disk[server], key):
+            write = _last_write(past, server)
+            fact = cite(write, f"After this last write, {server}'s disk has {key!r}")
+            return _leftover_key(past, server, key, "on its disk", fact)
+
     # An encoded copy escapes that search, but not the limit on size. The limit includes half the
     # size of a large value for the server's other state.
     owned_count = owners.count(server)
     size = past.disk_size(server)
     if size > LARGE_VALUE * (MAX_COPIES * owned_count + 0.5):
-        noun = "shards" if owned_count > 1 else "shard"
-        text = f"{server} owns {owned_count or 'no'} {noun}, but its disk holds {size:,} bytes"
+        text = f"{_describe_share(server, owned_count)}, but its disk holds {size:,} bytes"
         fact = cite(_last_write(past, server), f"After this last write, it holds {size:,} bytes")
         return Leftover(text, [fact])
     return None
+
+
+def _find_leftover_in_memory(past: Past, memory: MeasuredMemory) -> Leftover | None:
+    """Like `_find_leftover`, for the parts of a server's memory that a trace does not show."""
+    server = memory.node
+    last_step = past.steps(server)[-1]
+    # A coroutine's variable may have the last shard that it handled, so only its size is limited.
+    attributes = [holding for holding in memory.holdings if holding.is_attribute]
+    for holding in attributes:
+        for key in holding.keys:
+            shard = shard_of(key)
+            if owner(past, shard) != server:
+                kept = f"{server} still has {key!r} in {holding.place}"
+                text = f"{kept}, although shard {shard} belongs to {owner(past, shard)}"
+                return Leftover(text, [cite(last_step, kept), *cite_last_move(past, shard)], shard)
+
+    owned_count = sum(owner(past, shard) == server for shard in SHARDS)
+    if memory.size <= LARGE_VALUE * MAX_COPIES * owned_count + SPARE_BYTES:
+        return None
+    largest = max(memory.holdings, key=lambda holding: holding.size)
+    text = f"{_describe_share(server, owned_count)}, but its memory holds {memory.size:,} bytes"
+    fact = cite(last_step, f"{server} keeps {largest.size:,} bytes in {largest.place}")
+    return Leftover(text, [fact], hint=f"The largest item is {largest.place}")
+
+
+def _describe_share(server: str, shard_count: int) -> str:
+    return f"{server} owns {shard_count or 'no'} {'shards' if shard_count > 1 else 'shard'}"
 
 
 def _leftovers(past: Past) -> Iterator[tuple[str, Leftover]]:
@@ -623,13 +670,26 @@ def hand_over(settled: float, explain: Callable[[Past, int | None], Cause | None
 
 def garbage_collection(settled: float) -> Rule:
     """Make the rule that a server deletes a shard within `settled` seconds of its move."""
-    statement = f"A server deletes a shard within {settled:g} s of its move."
+    statement = (
+        f"A server deletes a shard within {settled:g} s of its move, from its disk and its memory. "
+        "Its memory includes private attributes, pending timers and waiting coroutines, and may "
+        f"hold {SPARE_BYTES:,} bytes more than there is room for on its disk."
+    )
     rule = Rule("Garbage collection", statement, "cost")
 
     def keeps_moved_shard(past: Past) -> Violation | None:
         for server, leftover in _leftovers(past):
             return Cause("kept", leftover.hint).violation(leftover.text, [server], leftover.facts)
         return None
+
+    @rule.on_memory
+    def _keeps_it_in_memory(past: Past, memory: MeasuredMemory) -> Violation | None:
+        if "settled" not in past.memory or not is_server(memory.node):
+            return None
+        leftover = _find_leftover_in_memory(past, memory)
+        if leftover is None:
+            return None
+        return Cause("kept", leftover.hint).violation(leftover.text, [memory.node], leftover.facts)
 
     _when_settled(rule, settled, keeps_moved_shard)
     return rule

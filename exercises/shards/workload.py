@@ -25,7 +25,17 @@ from labkit.authoring import (
     plain,
 )
 
-from .rules import ADMIN, CONTROLLER, NOBODY, POLL_INTERVAL, SHARDS, is_config, owner_name, shard_of
+from .rules import (
+    ADMIN,
+    CONTROLLER,
+    KEYS,
+    NOBODY,
+    POLL_INTERVAL,
+    SHARDS,
+    is_config,
+    owner_name,
+    shard_of,
+)
 
 MOVE_TIME = 2.0  # seconds in which the shards of a configuration reach their owners
 REPLY_TIME = 3.0  # seconds in which a request is answered
@@ -177,6 +187,7 @@ class Administrator:
     def settle(self, seconds: float) -> None:
         """Wait for the moves to end, and lose the owners that are not in the configuration."""
         self.s.wait(seconds + 2 * POLL_INTERVAL)
+        self.s.measure_memory(keys=KEYS)
         absent_owners = [name for name in self.pool if name not in self.joined]
         self.lose(*self.servers(*absent_owners))
 

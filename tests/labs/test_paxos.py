@@ -162,3 +162,54 @@ def test_a_mistake_in_a_stage_gets_its_own_hint(stage, right, wrong, part, hint)
     program = program.replace(right, wrong)
     violations = (suite.run(program, part, seed).violation for seed in range(5))
     assert any(violation and hint in violation.hint for violation in violations)
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(
+    ("field", "value"),
+    [("int", "1"), ("list", "[]"), ("str", "self.id"), ("float", "self.now")],
+)
+def test_an_addition_that_names_no_slots_excuses_no_broken_promise(field: str, value: str) -> None:
+    suite = lab_suite("paxos")
+    addition = f"""
+class Note(Message):
+    extra: {field}
+
+class Paxos(Paxos):
+    @on(Note)
+    def ignore(self, msg, sender):
+        pass
+
+    @on(Prepare)
+    def prepare_request(self, msg, sender):
+        self.send(sender, Note(extra={value}))
+        return super().prepare_request(msg, sender)
+"""
+    (result,) = suite.judge(
+        f"{suite.wrong('forgets-its-promise-too')}{addition}", None, ["log"]
+    ).parts
+    assert result.cause == ("Paxos invariants", "promise-broken")
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("is_kept", [False, True])
+def test_a_coroutine_may_keep_the_replies_of_phase_1_but_no_other_values(is_kept: bool) -> None:
+    suite = lab_suite("paxos")
+    keeper = f"""
+class Paxos(Paxos):
+    async def keep(self, msg):
+        await self.sleep(60)
+
+    @on(Promise)
+    def promised_by(self, msg, sender):
+        self.after(0, self.keep, msg)
+        super().promised_by(msg, sender)
+
+    @on(Chosen)
+    def learn(self, msg, sender):
+        self.after(0, self.keep, msg if {is_kept} else None)
+        super().learn(msg, sender)
+"""
+    violation = suite.run(f"{suite.solution}\n{keeper}", "forget", 0).violation
+    assert (violation is not None) == is_kept
+    assert violation is None or "waiting coroutine `keep`" in violation.hint
