@@ -744,7 +744,7 @@ fast_repair = Rule(
     "Fast repair",
     f"A follower rejects a leader's entries at most {MAX_REJECTIONS} times before its log changes.",
     "cost",
-    memory=lambda: defaultdict(list),  # the times of the rejections for each (leader, follower)
+    memory=lambda: defaultdict(list),  # the rejections for each (leader, follower)
 )
 
 
@@ -764,14 +764,30 @@ def _cite_rejection(rejections: list[Envelope], number: int) -> Evidence:
     return cite(rejection.step or rejection, text)
 
 
-@fast_repair.on_send("Appended")
+def _is_rejection(past: Past, reply: Envelope) -> bool:
+    """Return whether a message rejects entries, as an Appended or in place of one."""
+    if reply.kind == "Appended":
+        return not reply["success"]
+    request = reply.cause
+    if reply.step is None or request is None or request.kind != "AppendEntries":
+        return False
+    replies = [sent for sent in reply.step.sent if sent.receiver == request.sender]
+    if replies[:1] != [reply] or any(sent.kind == "Appended" for sent in replies):
+        return False
+    log = whole_log(past, reply.step.before)
+    index = request["previous_index"]
+    return index > len(log) or last_term(log[:index]) != request["previous_term"]
+
+
+@fast_repair.on_send()
 def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
+    if not _is_rejection(past, reply):
+        return None
     leader = reply.receiver
     follower = reply.sender
-    rejection_times = past.memory[leader, follower]
-    if not reply["success"]:
-        rejection_times.append(past.now)
-    rejection_count = len(rejection_times)
+    rejections = past.memory[leader, follower]
+    rejections.append(reply)
+    rejection_count = len(rejections)
     if rejection_count <= MAX_REJECTIONS:
         return None
 
@@ -779,8 +795,6 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
         f"{follower} has rejected {leader}'s entries {rejection_count} times, and its log is "
         "unchanged"
     )
-    replies = [sent for sent in past.sent(follower, "Appended", leader) if sent.seq <= reply.seq]
-    rejections = [sent for sent in replies if not sent["success"]][-rejection_count:]
     requests = [rejection.cause for rejection in rejections if rejection.cause]
     # The last two show how far the leader goes back after a rejection.
     evidence = [
@@ -793,6 +807,7 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
             f"{leader} has tried {len(positions)} positions. Can a rejection tell it where to "
             "resume: at the end of a short log, or before all entries of a conflicting term?"
         )
+    rejection_times = [rejection.time for rejection in rejections]
     amount = Amount.of_count(rejection_times, MAX_REJECTIONS, "rejections")
     return Violation(text, [leader, follower], hint, evidence=evidence, amount=amount)
 

@@ -33,3 +33,24 @@ def test_a_missing_replica_cites_the_crash_that_lost_it() -> None:
     crash = next(run.trace.select("crash"))
     assert run.violation is not None
     assert crash.seq in [fact.seq for fact in run.violation.evidence]
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_greeting_at_the_boot_and_a_piece_sent_to_oneself_are_no_second_copy() -> None:
+    greeter = """
+class Hello(Message):
+    text: str
+
+class ChunkServer(ChunkServer):
+    def start(self):
+        self.send(self.id, Hello(text="x" * 8_000))
+        for peer in self.peers:
+            if peer != "master":
+                self.send(peer, Hello(text=""))
+        return super().start()
+
+    @on(Hello)
+    def hello(self, msg, sender):
+        pass
+"""
+    assert FILES.run(f"{FILES.solution}\n{greeter}", "quiet", 0).violation is None
