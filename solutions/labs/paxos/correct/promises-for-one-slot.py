@@ -8,7 +8,7 @@ class Prepare(Prepare):
 class Paxos(Node):
     """Runs single-decree Paxos for each slot, so a promise says nothing about the other slots.
 
-    To save messages, only the servers that have promised hear of the proposal and the decision.
+    To save messages, a first attempt sends its proposal only to the servers that have promised.
     """
 
     def start(self):
@@ -22,14 +22,16 @@ class Paxos(Node):
     @on(Propose)
     async def propose(self, msg, sender):
         async with self._turns.setdefault(msg.slot, asyncio.Lock()):
+            is_retry = False
             while msg.slot not in self.chosen:
                 if msg.slot <= self.forgotten:
                     return None
-                if not await self.attempt(msg.slot, msg.value):
+                if not await self.attempt(msg.slot, msg.value, is_retry):
+                    is_retry = True
                     await self.sleep(self.random.uniform(0.02, 0.3))
             return Chosen(slot=msg.slot, value=self.chosen[msg.slot])
 
-    async def attempt(self, slot, wish):
+    async def attempt(self, slot, wish, is_retry):
         tens = max(self._highest, self.promised.get(slot, 0)) // 10 + 1
         n = self.disk["highest"] = self._highest = 10 * tens + int(self.id[1:])
         promises = await self.ask_majority(self.peers, Prepare(n=n, slot=slot))
@@ -37,7 +39,7 @@ class Paxos(Node):
             return False
         reported = [vote for promise in promises.values() for vote in promise.accepted]
         value = max(reported, key=lambda vote: vote.n).value if reported else wish
-        acceptors = [server for server in promises if server != self.id]
+        acceptors = [server for server in self.peers if is_retry or server in promises]
         if await self.ask_majority(acceptors, Accept(slot=slot, n=n, value=value)) is None:
             return False
         decision = Chosen(slot=slot, value=value)
