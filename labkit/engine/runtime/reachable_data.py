@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from labkit.engine.data.definition import MAPPINGS
+from labkit.engine.data.definition import MAPPINGS, Sentinel
 from labkit.engine.data.tracebacks import is_program_file
 from labkit.engine.runtime.loop import Handle
 from labkit.engine.runtime.timers import Timer
@@ -30,6 +30,7 @@ FLOAT_BYTES = 8
 _PROCESS_WIDE = (
     type,
     enum.Enum,
+    Sentinel,
     types.ModuleType,
     types.CodeType,
     types.FrameType,

@@ -25,7 +25,7 @@ from labkit import Message, Node, on
 class Gift(Message):
     table: dict[str, str]
 
-class Box:
+class Chest:
     def __init__(self, item):
         self._item = item
 
@@ -33,7 +33,7 @@ class Box:
         raise RuntimeError("The program's code must not run")
 
 @dataclasses.dataclass(slots=True)
-class Slotted:
+class Drawer:
     item: object = dataclasses.field(repr=False)
 
 class Cellar(Node):
@@ -70,8 +70,8 @@ class Keeper(Node):
 IN_ATTRIBUTES = {
     "self._kept = table": "_kept",
     "self._kept = [table, dict(table), Gift(table=table)]": "_kept",
-    "self._kept = Box(Slotted(table))": "_kept",
-    "self.kept = Slotted(table)": "kept",
+    "self._kept = Chest(Drawer(table))": "_kept",
+    "self.kept = Drawer(table)": "kept",
     "self._slot = table": "_slot",
     "self._kept = lambda: table": "_kept",
     "self._kept = lambda item=table: item": "_kept",
@@ -152,7 +152,7 @@ def test_data_counts_once_wherever_a_node_holds_it(code: str) -> None:
         "self.after(60, self.ignore, table).cancel()",
         "asyncio.create_task(self.give(table)); asyncio.create_task(self.wait(table)).cancel()",
         "self.disk['table'] = table; self._disk = self.disk; self._send = self.send",
-        "self._tools = [logging.getLogger(), sys.stdout, sys, print, Box, self, self.random]",
+        "self._tools = [logging.getLogger(), sys.stdout, sys, print, Chest, self, self.random]",
         "self._tools = [asyncio.get_running_loop(), self.later(), {'apples': asyncio.Lock()}]",
     ],
 )
