@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
+
+import msgspec
 
 
 class Holding(NamedTuple):
@@ -17,7 +19,7 @@ class Holding(NamedTuple):
 
     place: str
     is_attribute: bool
-    size: int
+    size: Annotated[int, msgspec.Meta(ge=0, le=1 << 53)]  # The referee checks a sandbox's claim.
     keys: tuple[str, ...]
 
 
