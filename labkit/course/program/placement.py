@@ -24,7 +24,8 @@ def placed_cells(notebook: dict[str, Any], file: Path | None) -> list[Cell]:
         saved = saved_cells(file) if file else {}
         saved_at = file.stat().st_mtime if file else 0
     except OSError, CourseError:
-        saved, saved_at = {}, 0
+        saved = {}
+        saved_at = 0
     times = run_times(notebook)
     places = _places(executed_cells(notebook), cell_ids(notebook), saved)
     saved_versions = {cell.trees for cell in saved.values()}

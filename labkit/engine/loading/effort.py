@@ -31,13 +31,16 @@ class TooLong(BaseException):
 class Effort:
     """Counts the lines that each statement runs in the cells with some labels.
 
+    The statements at the places in `timed` are also timed. Any other may include a first import.
+
     Attributes:
         slow: What each slow statement does, as a clause such as "runs 20,000 lines".
     """
 
-    def __init__(self, labels: Collection[str]):
+    def __init__(self, labels: Collection[str], timed: Collection[Place]):
         self.slow: dict[Place, str] = {}
         self._labels = labels
+        self._timed = timed
 
     @contextmanager
     def measuring(self, place: Place) -> Iterator[None]:
@@ -70,5 +73,5 @@ class Effort:
             seconds = time.perf_counter() - started_at
             if lines > SLOW_LINES:
                 self.slow[place] = f"runs {lines:,} lines of your code"
-            elif seconds > SLOW_SECONDS:
+            elif seconds > SLOW_SECONDS and place in self._timed:
                 self.slow[place] = f"takes {seconds:.1f} seconds"

@@ -325,6 +325,13 @@ def test_a_slow_statement_runs_and_is_named() -> None:
     assert "`for number in range(20_000):`" in note and "runs 40,001 lines" in note
 
 
+def test_a_test_that_waits_is_named(monkeypatch) -> None:
+    monkeypatch.setattr(effort, "SLOW_SECONDS", 0.01)
+    program = in_file(ANSWER, "import time\ntime.sleep(0.02)")
+    run_program(program)
+    assert any(note.startswith("`time.sleep(0.02)`") for note in program.slow)
+
+
 @pytest.mark.parametrize(
     "endless",
     [
