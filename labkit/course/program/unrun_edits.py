@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -234,10 +235,15 @@ def _may_be_split(old_source: str, new_cell: Cell) -> bool:
 
     JupyterLab moves the upper part of a split cell into a new one, without telling the kernel.
     """
-    old_statements = Cell.parse("", old_source).statements
-    names = [each.binds for each in old_statements if not isinstance(each.code, Import)]
-    names_in_first = next(filter(None, names), set())
-    return bool(names_in_first & new_cell.defined_names) and not names[-1] & new_cell.defined_names
+    first_names, last_names = _first_and_last_names(old_source)
+    return bool(first_names & new_cell.defined_names) and not last_names & new_cell.defined_names
+
+
+@lru_cache(maxsize=4096)  # Each new cell is compared with all others.
+def _first_and_last_names(source: str) -> tuple[set[str], set[str]]:
+    code = Cell.parse("", source).statements
+    names = [each.binds for each in code if not isinstance(each.code, Import)] or [set()]
+    return next(filter(None, names), set()), names[-1]
 
 
 def run_since_saving(file: Path, notebook: dict[str, Any]) -> list[Cell]:
