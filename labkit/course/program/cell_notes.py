@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import builtins
+from collections import Counter
 from collections.abc import Collection, Sequence
 
 from labkit.course.program.definitions import Cell, Definitions, Statement
 from labkit.course.program.selection import Selection
-from labkit.engine.trace.descriptions import join_names
 
 # A report names this many statements of a kind. One often causes the others.
 MAX_NAMED_STATEMENTS = 4
@@ -29,7 +29,12 @@ def judged_cells(selection: Selection, names: Collection[str]) -> str:
         )
         titles.append(f"`{name}` ({cell.label})" if cell.has_prompt else f"`{name}`")
     noun = "cell" if len(titles) == 1 else "cells"
-    return f"judged the {noun} with {join_names(titles)}" if titles else ""
+    counted = [
+        title if count == 1 else f"{title} ({count} cells)"
+        for title, count in Counter(titles).items()
+    ]
+    listing = " and ".join(filter(None, [", ".join(counted[:-1]), *counted[-1:]]))
+    return f"judged the {noun} with {listing}" if titles else ""
 
 
 def doubtful_statements(
@@ -41,7 +46,7 @@ def doubtful_statements(
     class_cells = {definitions.cell_of[each] for each in classes}
     helper_cells = {definitions.cell_of[each] for each in selection.needed}
     repeated = {each.tree for each in selection.needed if each.replaces}
-    notes = []
+    notes: dict[tuple[Cell, str], str] = {}  # A later change in the same cell may undo the first.
     for statement in definitions.statements:
         cell = definitions.cell_of[statement]
         is_exempt = cell.is_outdated or statement in exempt or statement.tree in repeated
@@ -50,20 +55,22 @@ def doubtful_statements(
         changed = selection.changed_by(statement) - vars(builtins).keys()
         unexpected = changed.intersection(names) if cell in helper_cells else changed
         if statement in selection.added and unexpected:
-            notes.append(
+            notes.setdefault(
+                (cell, min(unexpected)),
                 f"{cell.cite(statement)} may change `{min(unexpected)}`, and was judged "
                 "because your program uses something else in that cell. If it is an experiment, "
-                "move it to a cell of its own"
+                "move it to a cell of its own",
             )
         elif cell not in selection.cells and (name := _first_live(changed, statement, definitions)):
             definition = definitions.last(name)
             is_own = definition is not None and definitions.cell_of[definition] in selection.cells
-            notes.append(
+            notes.setdefault(
+                (cell, name),
                 f"{cell.cite(statement)} may change `{name}`, but its cell is an experiment and "
                 f"was not judged. To keep it, move it to the cell that defines "
-                f"`{name if is_own else min(classes[-1].binds)}`"
+                f"`{name if is_own else min(classes[-1].binds)}`",
             )
-    return shortened(notes)
+    return shortened(list(notes.values()))
 
 
 def _first_live(names: set[str], statement: Statement, definitions: Definitions) -> str:

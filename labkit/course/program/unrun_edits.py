@@ -14,10 +14,18 @@ from typing import Any
 
 from labkit.catalog import CourseError, Lab, cells
 from labkit.course.files import sealed
-from labkit.course.program.assembly import Program, assemble, read_notebook
-from labkit.course.program.definitions import Cell, Definitions, Import, Statement, versions
+from labkit.course.program.assembly import assemble, read_notebook
+from labkit.course.program.definitions import (
+    Cell,
+    Definitions,
+    Import,
+    Statement,
+    statements,
+    versions,
+)
 from labkit.course.program.kernel import answer_cells
 from labkit.course.program.placement import placed_cells, saved_cells
+from labkit.course.program.starter import Starter
 from labkit.run_times import cell_ids, deletion_times, run_times
 
 # Jupyter does not tell a kernel that cells were merged, or edited without being run.
@@ -87,18 +95,58 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], file: Path |
     return ""
 
 
-def find_unsaved_statement(program: Program, file: Path | None) -> str:
-    """Return a warning if the saved notebook lacks a setting of a kernel's program, or else ""."""
+def find_deleted_statement(
+    lab: Lab, names: Sequence[str], notebook: dict[str, Any], file: Path | None
+) -> str:
+    """Detect that a program has a statement which has run, but is no longer in the notebook.
+
+    This takes the arguments of `find_hidden_answer`, and returns a warning for the learner or "".
+
+    Raises:
+        CourseError: The notebook has been saved without a definition that the program needs.
+    """
+    if file is None:
+        return ""
     try:
-        saved_trees = {tree for cell in code_cells(file) for tree in cell.trees} if file else set()
+        old_cells, new_cells = _current_cells(file, notebook)
+        recent_labels = {cell.label for cell in run_since_saving(file, notebook)}
+        saved = code_cells(file)
     except OSError, CourseError:
         return ""
+    written = [*old_cells, *new_cells]
+    # If the host does not name the open file, this may be an untouched copy.
+    answers = [cell for cell in written if any(map(cell.defines, names))]
+    if all(cell.error or Starter.of(lab).untouched_in(cell) for cell in answers):
+        return ""
+
+    program, executed = assemble(lab, names, placed_cells(notebook, file), saved=False)
+    needed = executed.select(program.names)
+    read_names = set().union(*(statement.reads for statement in needed))
+    # The given code provides its imports anyway.
+    read_names -= {name for each in statements(program.cells[0][1]) for name in each.binds}
+    for statement in needed:
+        cell = executed.cell_of[statement]
+        used_names = statement.binds & read_names
+        lost_names = {
+            name for name in used_names if not any(each.defines(name) for each in written)
+        }
+        if lost_names and (cell.is_outdated or cell.label not in recent_labels):
+            problem = (
+                f"Your program uses the `{min(lost_names)}` that ran as {cell.label}, but the "
+                "notebook no longer defines it, so the grader will not find it. Write it again. If "
+                "you have only moved it, run its new cell."
+            )
+            if cell.label in recent_labels or any(each.defines(min(lost_names)) for each in saved):
+                return problem  # Jupyter does not tell a kernel that cells were split or merged.
+            raise CourseError(problem)
+
+    written_trees = {tree for cell in written for tree in cell.trees}
     for place, statement in program.added_statements.items():
-        if saved_trees and place in program.settings and statement.tree not in saved_trees:
+        is_old = program.cells[place[0]][0] not in recent_labels
+        if is_old and place in program.settings and statement.tree not in written_trees:
             return (
-                f"This result includes {program.citations[place]}, which the saved notebook "
-                "lacks. If you want it, save the notebook. If you have deleted it, restart the "
-                "kernel and run all cells."
+                f"This result includes {program.citations[place]}, which the saved notebook no "
+                "longer has. Run that cell again, or restart the kernel and run all cells."
             )
     return ""
 

@@ -7,9 +7,11 @@ import time
 
 import pytest
 
+from labkit.catalog import CourseError
 from labkit.course.program.answer import executed_program, run_program
 from labkit.course.program.assembly import saved_program
 from labkit.course.program.given import given_source
+from labkit.course.program.unrun_edits import find_deleted_statement
 from labkit.run_times import run_times
 from tests.harness.courses import notebook
 from tests.harness.suites import COURSE
@@ -32,12 +34,20 @@ STATE = (1, 2, ["one", "two"], 1, 2)
 def save(file, sources):
     cells = [{"id": id, "cell_type": "code", "source": text} for id, text in sources.items()]
     file.write_text(json.dumps({"cells": cells}))
-    os.utime(file, (time.time(),) * 2)
+    os.utime(file, (time.time(),) * 2)  # The file system's own clock is coarser than the kernel's.
     return {"cells": cells}
 
 
-def checked(file, *steps, has_ids=True):
-    """Run each pair of an id and a text, save each dict of those, and return `check`'s program."""
+def program_in(namespace, file):
+    return executed_program(LAB, ["Bully"], namespace, file)
+
+
+def warning_in(namespace, file):
+    return find_deleted_statement(LAB, ["Bully"], namespace, file)
+
+
+def checked(file, *steps, has_ids=True, result=program_in):
+    """Run each pair of an id and a text, save each dict of those, and return the `result`."""
     with notebook() as session:
         run_times(session.shell.user_ns)
         for step in [("given", given_source(LAB)), *steps]:
@@ -46,7 +56,7 @@ def checked(file, *steps, has_ids=True):
             else:
                 cell_id = step[0] if has_ids else None
                 session.shell.run_cell(step[1], store_history=True, cell_id=cell_id).raise_error()
-        return executed_program(LAB, ["Bully"], session.shell.user_ns, file)
+        return result(session.shell.user_ns, file)
 
 
 def state_of(program):
@@ -89,3 +99,31 @@ def test_the_half_of_a_split_cell_that_has_not_run_again_keeps_its_settings(tmp_
     lower = "class Bully(Node):\n    state = lambda: TABLE"
     steps = [("answer", f"{upper}\n{lower}"), {"new": upper, "answer": lower}, ("answer", lower)]
     assert state_of(checked(tmp_path / "bully.ipynb", *steps)) == [1]
+
+
+USER = "class Bully(Node):\n    state = lambda: helper"
+HELPERS = ["helper = 1", "def helper(): pass", "from math import pi as helper"]
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("has_ids", [True, False])
+@pytest.mark.parametrize("helper", HELPERS)
+def test_a_definition_that_the_saved_notebook_has_lost_is_refused(helper, has_ids, tmp_path):
+    steps = [("helper", helper), ("answer", USER), {"answer": USER}]
+    with pytest.raises(CourseError, match=r"uses the `helper` that ran as In \[2\], but"):
+        checked(tmp_path / "bully.ipynb", *steps, has_ids=has_ids, result=warning_in)
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(
+    ("steps", "warns"),
+    [
+        ([{"answer": USER}, ("helper", "helper = 1"), ("answer", USER)], False),
+        ([("helper", "helper = 1"), ("answer", USER), {"a": f"helper = 1\n{USER}"}], False),
+        ([("helper", "helper = 1"), ("answer", USER), {"answer": "print(1)"}], False),
+        ([{"answer": USER}, ("helper", "helper = 1"), ("helper", "1"), ("answer", USER)], True),
+    ],
+    ids=["unsaved", "merged", "another file", "overwritten"],
+)
+def test_a_definition_that_may_still_be_there_is_not_refused(steps, warns, tmp_path):
+    assert bool(checked(tmp_path / "bully.ipynb", *steps, result=warning_in)) == warns

@@ -9,7 +9,7 @@ import pytest
 
 from labkit.catalog import current_course
 from labkit.course.program.answer import answer
-from labkit.course.program.unrun_edits import find_unsaved_statement
+from labkit.course.program.unrun_edits import find_deleted_statement
 from labkit.grade.grades import Job
 from labkit.grade.judging import grader
 from labkit.grade.sandboxing.sandbox import NO_SANDBOX
@@ -103,9 +103,9 @@ def test_only_the_latest_run_of_each_cell_counts(tmp_path: Path) -> None:
         file.write_text(json.dumps({"cells": cells}))
         os.utime(file, (time.time() + 1,) * 2)
         find, program = answer(current_course().lab("echo"), ["Echo"], namespace, file)
-        warning = find_unsaved_statement(program, file)
+        warning = find_deleted_statement(current_course().lab("echo"), ["Echo"], namespace, file)
     assert find("Echo").seen == [0, 1]
     assert program.judged == "judged the cells with `SEEN` (In [4]) and `Echo` (In [5])"
     (note,) = program.notes
     assert note.startswith("`SEEN.append(97)` in line 1 of In [6] may change `SEEN`")
-    assert "`SEEN.append(1)` in line 3 of In [5], which the saved notebook lacks" in warning
+    assert "`SEEN.append(1)` in line 3 of In [5], which the saved notebook no longer has" in warning
