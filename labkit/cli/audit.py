@@ -13,6 +13,8 @@ from labkit.authoring.audit import Audit, audit, refresh_seeds
 from labkit.authoring.mutation import MutationSuite
 from labkit.catalog import Unit, cells, current_course
 from labkit.cli.options import course_option, reporting_errors
+from labkit.course.publish.edits.declaration import declaration_file, read_declaration
+from labkit.course.publish.edits.marks import EditAudit
 from labkit.course.publish.guarantees import audit_unit
 from labkit.course.publish.lab_mistakes import invariant_problems, name_problems
 from labkit.errors import LabkitError
@@ -74,6 +76,11 @@ from labkit.errors import LabkitError
     is_flag=True,
     help="Only search for the seeds with which mutants and cheats fail, and save them.",
 )
+@click.option(
+    "--edits",
+    is_flag=True,
+    help="Only test that harmless edits change no mark, and list every difference.",
+)
 @reporting_errors(status=3)
 def command(
     *,
@@ -87,12 +94,17 @@ def command(
     mutates: bool,
     sample: int,
     find_seeds: bool,
+    edits: bool,
 ) -> None:
     """Test labs and units before a class does.
 
     Correct solutions must get full marks, each mutant must lose its parts with the expected rule
     and diagnosis, and cheats and the untouched stub must get nothing. The names that rules
     use must exist in the reference answer, and handlers that never ran are listed.
+
+    If a lab has an edits.toml beside its solved notebook, its reference, mutants and cheats are
+    also judged after harmless edits, such as renaming attributes. No mark may change. With --edits,
+    the audit does only that, and also lists the seeds that have moved.
 
     A unit's model answers are searched with the parts of its steps, and with those in
     solutions/units/NAME/guarantees.py. If you name no lab and no unit, all are audited.
@@ -114,14 +126,15 @@ def command(
     Exits with 0 if all is well, with 1 if it finds a problem, and with 3 if the labs cannot be
     loaded.
     """
-    if sum([right, bool(wrong), mutates, find_seeds]) > 1:
+    if sum([right, bool(wrong), mutates, find_seeds, edits]) > 1:
         raise LabkitError(
-            "--right, --wrong, --mutate and --find-seeds are separate searches: choose one of them"
+            "--right, --wrong, --mutate, --find-seeds and --edits are separate searches: choose "
+            "one of them"
         )
-    is_about_mutants = wrong or mutates or find_seeds
+    is_about_mutants = wrong or mutates or find_seeds or edits
     if unit_names and is_about_mutants:
         raise LabkitError(
-            "a unit has no mutants: omit --unit, or --wrong, --mutate and --find-seeds"
+            "a unit has no mutants: omit --unit, or --wrong, --mutate, --find-seeds and --edits"
         )
 
     course = current_course()
@@ -142,6 +155,8 @@ def command(
         reports = (mutate.report(suite, sample, first) for suite in suites)
     elif find_seeds:
         reports = (refresh_seeds(suite) for suite in suites)
+    elif edits:
+        reports = (_report_of_edits(suite) for suite in suites)
     else:
         sys.exit(_audit_all(suites, seed_range, depth) or unit_status)
     sys.exit(_print_report(chain.from_iterable(reports)) or unit_status)
@@ -187,7 +202,16 @@ def _findings(result: Audit) -> Iterator[tuple[str, bool]]:
         *name_problems(cells.texts(lab.solved, "code")),
         *result.problems,
     ]
-    for sentence in result.idle_handlers:
+    notes = list(result.idle_handlers)
+    declaration = read_declaration(declaration_file(lab.name))
+    # An edit can be judged only against a program that is judged correctly without it.
+    if declaration is not None and not result.problems:
+        edit_audit = EditAudit(suite, declaration)
+        findings = list(edit_audit.findings())
+        problems += [text for kind, text in findings if kind == "problem"]
+        notes += [text for kind, text in findings if kind == "note"]
+        notes.append(edit_audit.summary())
+    for sentence in notes:
         yield f"note: {sentence}", True
     for problem in problems:
         yield problem, False
@@ -206,6 +230,27 @@ def _findings(result: Audit) -> Iterator[tuple[str, bool]]:
         mutant = lab.solved.parent.relative_to(course.root) / "mutants" / "NAME.py"
         advice = f"To try one, save your solution cells with a bug as {mutant}, and audit again."
         yield f"no wrong program was tried, except the untouched stub. {advice}", True
+
+
+def _report_of_edits(suite: MutationSuite) -> Iterator[tuple[str, bool]]:
+    """Yield every finding about a lab's harmless edits, paired with whether it is good news."""
+    lab = suite.exercise.name
+    file = declaration_file(lab)
+    declaration = read_declaration(file)
+    if declaration is None:
+        yield f"{lab}: no edit was tested, because there is no {file}", True
+        return
+    edit_audit = EditAudit(suite, declaration)
+    has_passed = True
+    for kind, text in edit_audit.findings():
+        if kind == "problem":
+            has_passed = False
+            yield f"{lab}: {text}", False
+        else:
+            yield f"{lab}: note: {text}", True
+    yield f"{lab}: note: {edit_audit.summary()}", True
+    if has_passed:
+        yield f"{lab}: passed the audit of edits.", True
 
 
 def _print_report(lines: Iterable[tuple[str, bool]]) -> int:

@@ -7,7 +7,8 @@ import pytest
 
 from labkit.authoring.mutation import MutationSuite
 from labkit.authoring.parts import Part
-from labkit.message import Message
+from labkit.course.publish.edits.declaration import Edit, Fixed
+from labkit.course.publish.edits.editor import Editor
 from tests.harness.audit import sampled
 from tests.harness.suites import LABS, lab_suite
 
@@ -21,29 +22,7 @@ SOME_LABS = sampled(SIMULATED_LABS, always=["two-phase-commit", "paxos"])
 
 def with_subclasses(suite: MutationSuite, source: str) -> str:
     """Return a program that creates an empty subclass wherever this one creates a given message."""
-    given_names = {
-        name
-        for name, value in suite.namespace("").items()
-        if isinstance(value, type) and issubclass(value, Message)
-        if value.__module__ != Message.__module__
-    }
-    tree = ast.parse(source)
-    given_names -= {node.name for node in tree.body if isinstance(node, ast.ClassDef)}
-    # A field that declares the class of a nested message does not accept a subclass.
-    annotations = [
-        node.annotation
-        for node in ast.walk(ast.parse(f"{suite.given}\n{source}"))
-        if isinstance(node, ast.AnnAssign)
-    ]
-    given_names -= {getattr(node, "id", "") for hint in annotations for node in ast.walk(hint)}
-
-    definitions = {}
-    for node in ast.walk(tree):
-        match node:
-            case ast.Call(func=ast.Name(id=name) as function) if name in given_names:
-                function.id = name.swapcase()  # On a link, the name takes as many bytes as before.
-                definitions[name] = f"class {function.id}({name}): pass"
-    return "\n".join([*definitions.values(), ast.unparse(tree)])
+    return Editor(suite, Fixed()).apply(source, [Edit.SUBCLASSES])[0]
 
 
 def outcome(suite: MutationSuite, source: str, part: str, seed: int) -> tuple[Any, ...]:
@@ -58,7 +37,7 @@ def outcome(suite: MutationSuite, source: str, part: str, seed: int) -> tuple[An
 def test_the_reference_makes_the_same_runs_with_subclasses(lab: str) -> None:
     suite = lab_suite(lab)
     subclassed = with_subclasses(suite, suite.solution)
-    assert subclassed != ast.unparse(ast.parse(suite.solution))
+    assert subclassed.strip() != ast.unparse(ast.parse(suite.solution))
     for part in suite.exercise.parts:
         if isinstance(part, Part):
             expected = outcome(suite, suite.solution, part.name, seed=1)

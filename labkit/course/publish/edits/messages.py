@@ -1,0 +1,121 @@
+"""Edits of a program's message classes: unused fields, subclasses and other names."""
+
+import ast
+import copy
+from collections.abc import Iterator
+
+import msgspec
+
+from labkit.course.publish.edits.program import (
+    Program,
+    find,
+    parse,
+    renamed,
+    strings,
+    variables,
+)
+from labkit.message import Message
+
+UNUSED_FIELD = "spare"
+
+
+def add_unused_fields(program: Program) -> None:
+    """Add a field with a default to each message that the program mentions.
+
+    A given message is defined anew for that, as a student would do.
+    """
+    own = {definition.name: definition for definition in program.classes(program.tree, Message)}
+    used_names = _messages_of_given_code(program)
+    copies = {
+        name: copy.deepcopy(definition)
+        for name, definition in program.given_messages.items()
+        if name not in used_names and name not in own
+    }
+
+    messages = [program.names[name] for name in (*own, *program.given_messages)]
+    bases = {base for message in messages for base in message.__mro__[1:]}
+    mentioned = variables(program.tree) & {*own, *program.given_messages}
+    extended = set()
+    for name in mentioned - program.fixed.messages:
+        fields = msgspec.structs.fields(program.names[name])
+        if name in used_names:
+            program.leave(name, "the given code uses the class")
+        elif program.names[name] in bases:
+            program.leave(name, "a new field would displace those of its subclass")
+        elif any(field.name == UNUSED_FIELD for field in fields):
+            program.leave(name, f"the name {UNUSED_FIELD} is taken")
+        else:
+            (own | copies)[name].body += parse(f"{UNUSED_FIELD}: int = 0")
+            extended.add(name)
+    if extended & copies.keys():
+        # All are copied, since a given message that contains another must declare the new class.
+        program.prepend([*copies.values()])
+
+
+def _messages_of_given_code(program: Program) -> set[str]:
+    """Return the messages that the other given code mentions, and those that they contain."""
+    messages = program.given_messages
+    other_code = [node for node in program.given.body if node not in messages.values()]
+    names = list(variables(*other_code) & messages.keys())
+    for name in names:  # The loop also visits the names that it appends.
+        names += (variables(messages[name]) & messages.keys()) - set(names)
+    return set(names)
+
+
+def send_subclasses(program: Program) -> None:
+    """Create an empty subclass wherever the program creates a given message."""
+    trees = (program.tree, program.given)
+    tolerant_uses = {use for tree in trees for use in _uses_that_accept_subclasses(tree)}
+    exact_names = {use.id for use in find(ast.Name, *trees) if use not in tolerant_uses}
+    callees = [call.func for call in find(ast.Call, program.tree) if type(call.func) is ast.Name]
+    created = {callee.id for callee in callees} & program.given_messages.keys()
+
+    for name in sorted(created - program.fixed.messages):
+        if name in exact_names:
+            program.leave(name, "a field's type or other code asks for exactly that class")
+        elif program.can_introduce(renamed(name), name):
+            _define_subclass(program, name)
+            for callee in callees:
+                if callee.id == name:
+                    callee.id = renamed(name)
+
+
+def _uses_that_accept_subclasses(tree: ast.Module) -> Iterator[ast.AST]:
+    """Yield the expressions that make no difference between a class and its subclasses."""
+    for node in ast.walk(tree):
+        match node:
+            case ast.Call(func=ast.Name(id="on" | "isinstance"), args=arguments):
+                yield from find(ast.Name, *arguments)
+            case ast.Call(func=cls) | ast.MatchClass(cls=cls):
+                yield cls
+            case ast.ClassDef(bases=bases):
+                yield from bases
+            case ast.arg(annotation=ast.expr() as annotation):
+                yield from ast.walk(annotation)
+
+
+def _define_subclass(program: Program, name: str) -> None:
+    subclass = parse(f"class {renamed(name)}({name}): pass")
+    body = program.tree.body
+    for definition in reversed(program.classes(program.tree)):
+        if definition.name == name:  # The program has defined the given message anew.
+            body.insert(body.index(definition) + 1, *subclass)
+            return
+    program.prepend(subclass)
+
+
+def rename_messages(program: Program) -> None:
+    """Rename the message classes that the program has added to the given ones."""
+    for definition in program.classes(program.tree, Message):
+        name = definition.name
+        if name in program.given_messages or name in program.fixed.messages:
+            continue
+        if name in variables(program.given):
+            program.leave(name, "the given code uses the class")
+        elif name in strings(program.tree):
+            program.leave(name, "the program has the name in a string")
+        elif program.can_introduce(renamed(name), name):
+            definition.name = renamed(name)
+            for use in find(ast.Name, program.tree):
+                if use.id == name:
+                    use.id = renamed(name)
