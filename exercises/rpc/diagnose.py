@@ -507,7 +507,7 @@ def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -
         answer: The wrong answer.
         expected: The correct answer to each request.
     """
-    latest_id = request_id(past.received(SERVER)[-1])
+    latest_id = request_id(past.received(SERVER, "Request")[-1])
     words = str(answer).split()
     if repeated_words := [word for word in words if words.count(word) > 1]:
         return _why_value_appears_twice(past, _arrivals_of_write(past, repeated_words))
@@ -538,7 +538,7 @@ def arrivals_of(past: Past, id: RequestId) -> list[Step]:
 
 def _arrivals_of_write(past: Past, words: Collection[str]) -> list[Step]:
     """Return the arrivals of the first request that wrote one of these words."""
-    for request in past.received(SERVER):
+    for request in past.received(SERVER, "Request"):
         if str(request["command"].get("value", "")).strip() in words:
             return arrivals_of(past, request_id(request))
     return []
