@@ -20,23 +20,18 @@ UNUSED_FIELD = "spare"
 
 
 def add_unused_fields(program: Program) -> None:
-    """Add a field with a default to each message that the program mentions.
+    """Add a field with a default to each message that the program creates.
 
     A given message is defined anew for that, as a student would do.
     """
     own = {definition.name: definition for definition in program.classes(program.tree, Message)}
+    definitions = copy.deepcopy(program.given_messages) | own
+    bases = {base for name in definitions for base in program.names[name].__mro__[1:]}
     used_names = _messages_of_given_code(program)
-    copies = {
-        name: copy.deepcopy(definition)
-        for name, definition in program.given_messages.items()
-        if name not in used_names and name not in own
-    }
+    created = {callee.id for callee in _callees(program)} & definitions.keys()
 
-    messages = [program.names[name] for name in (*own, *program.given_messages)]
-    bases = {base for message in messages for base in message.__mro__[1:]}
-    mentioned = variables(program.tree) & {*own, *program.given_messages}
-    extended = set()
-    for name in mentioned - program.fixed.messages:
+    changed = []
+    for name in created - program.fixed.messages:
         fields = msgspec.structs.fields(program.names[name])
         if name in used_names:
             program.leave(name, "the given code uses the class")
@@ -45,11 +40,19 @@ def add_unused_fields(program: Program) -> None:
         elif any(field.name == UNUSED_FIELD for field in fields):
             program.leave(name, f"the name {UNUSED_FIELD} is taken")
         else:
-            (own | copies)[name].body += parse(f"{UNUSED_FIELD}: int = 0")
-            extended.add(name)
-    if extended & copies.keys():
-        # All are copied, since a given message that contains another must declare the new class.
-        program.prepend([*copies.values()])
+            definitions[name].body += parse(f"{UNUSED_FIELD}: int = 0")
+            changed.append(name)
+
+    # A given message that contains a changed one must declare the new class, and so changes too.
+    for name in changed:  # The loop also visits the names that it appends.
+        containers = {other for other in definitions if name in variables(definitions[other])}
+        changed += containers - set(changed)
+    copies = [name for name in program.given_messages if name in changed and name not in own]
+    program.prepend([definitions[name] for name in copies])
+
+
+def _callees(program: Program) -> list[ast.Name]:
+    return [call.func for call in find(ast.Call, program.tree) if type(call.func) is ast.Name]
 
 
 def _messages_of_given_code(program: Program) -> set[str]:
@@ -67,7 +70,7 @@ def send_subclasses(program: Program) -> None:
     trees = (program.tree, program.given)
     tolerant_uses = {use for tree in trees for use in _uses_that_accept_subclasses(tree)}
     exact_names = {use.id for use in find(ast.Name, *trees) if use not in tolerant_uses}
-    callees = [call.func for call in find(ast.Call, program.tree) if type(call.func) is ast.Name]
+    callees = _callees(program)
     created = {callee.id for callee in callees} & program.given_messages.keys()
 
     for name in sorted(created - program.fixed.messages):
