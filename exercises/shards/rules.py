@@ -534,7 +534,8 @@ def _has_key(data: Any, key: str) -> bool:
 def _has_combined_key(past: Past, data: Any, key: str) -> bool:
     """Return whether some data has a key's value under a longer name, such as "3/apples"."""
     tables = [value for value in nested_values(data) if isinstance(value, dict)]
-    entries = [entry for table in tables for name, entry in table.items() if key in str(name)]
+    items = [item for table in tables for item in table.items()]
+    entries = [entry for name, entry in items if key.casefold() in str(name).casefold()]
     texts = [value for value in nested_values(entries) if isinstance(value, str)]
     writes = [call for call in past.calls if call.kind in ("Put", "Append")] if texts else []
     values = [write.request["value"] for write in writes if write.request["key"] == key]
