@@ -9,8 +9,10 @@ import pytest
 
 from labkit.authoring import Exercise, Measure, Part
 from labkit.authoring.mutation import MutationSuite
+from labkit.authoring.parts import ModelCheckedPart
 from labkit.authoring.variants import Mutant
 from labkit.catalog import Course
+from labkit.checkers import Violation
 from labkit.course.files.versions import lab_version
 from labkit.course.publish.edits.declaration import (
     Declaration,
@@ -182,6 +184,33 @@ def test_an_edit_that_breaks_a_mutant_does_not_hide_a_lost_catch() -> None:
     lines = findings(excuses_missing_attribute, Mutant("forgets", brittle, {"sum": ""}))
     assert "note: unused-fields would change what “forgets” does" in lines
     assert "problem: with private-attributes, “forgets” gains 2 of 2" in lines
+
+
+def test_a_single_key_is_no_harmless_edit_on_a_faulty_disk() -> None:
+    def damages_the_last_write(s: Any) -> None:
+        s.call("c1", "n1", "Add", amount=5)
+        s.cluster.disk("n1", lost=1.0)
+        s.call("c1", "n1", "Add", amount=0)
+        s.restart("n1")
+        assert len(s.cluster.nodes["n1"].disk) == 2
+
+    solution = SOLUTION.replace("        return", "        self.disk['copy'] = 1\n        return")
+    assert findings(damages_the_last_write, solution=solution).startswith(
+        "note: one-disk-key would change what “reference” does"
+    )
+
+
+def test_a_part_that_a_function_judges_is_tested_too() -> None:
+    def search(build: Any, seeds: Any) -> str | Violation:
+        cluster = build(size=1)
+        cluster.run(0.1)
+        has_total = "total" in vars(cluster.nodes["n1"])
+        return "fine" if has_total else Violation("there is no total", property="Total")
+
+    exercise = Exercise("Sum", ("Counter",), (ModelCheckedPart("sum", "Sum", 2, search),))
+    audit = EditAudit(MutationSuite(exercise, GIVEN, SOLUTION), Declaration())
+    first, _ = audit.findings()
+    assert first.text.startswith("with renamed-attributes, “reference” gets 0 of 2 points in sum")
 
 
 def test_a_mutant_that_escapes_without_any_edit_is_not_blamed_on_one() -> None:
