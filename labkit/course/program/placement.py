@@ -58,13 +58,15 @@ def _places(
     by_id = {cell_id: place for place, cell_id in enumerate(saved)}
     by_trees = {cell.trees: place for place, cell in reversed(list(enumerate(saved.values())))}
     by_names: dict[frozenset[str], int] = {}
+    has_saved_ids = not by_id.keys().isdisjoint(ids.values())  # VS Code sends other ones.
     places = {}
     for new_place, run in enumerate(runs, len(saved)):
-        if cell_id := ids.get(run.label):  # VS Code sends other ids than those in the file.
-            place = by_id.setdefault(cell_id, by_trees.get(run.trees, new_place))
+        if cell_id := ids.get(run.label):
+            first_place = new_place if has_saved_ids else by_trees.get(run.trees, new_place)
+            place = by_id.setdefault(cell_id, first_place)
         else:  # It is taken for an edit of the last cell whose names it all defines again.
             edited = (by_names[names] for names in reversed(by_names) if names <= run.defined_names)
-            place = by_trees.get(run.trees, next(edited, new_place))
+            place = by_trees.setdefault(run.trees, next(edited, new_place))
         if names := frozenset(run.defined_names):
             by_names.pop(names, None)
             by_names[names] = place
