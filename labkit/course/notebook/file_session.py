@@ -49,7 +49,7 @@ def globals_of(lab: Lab, names: Sequence[str], file: Path) -> dict[str, Any]:
     namespace: dict[str, Any] = {name: None for name in names if name not in program.missing}
     namespace[_FILE_VARIABLE] = saved
     # Checking a fresh starter must not erase the points that a notebook has recorded.
-    if not Starter.of(lab).is_all_of(program.own):
+    if not Starter.of(lab).is_all_of(program.own_without_tests):
         namespace[progress.RECORDING_VARIABLE] = True
         progress.save(CheckedFile(name=lab.name, key=str(file.resolve())))
     return namespace

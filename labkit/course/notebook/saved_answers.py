@@ -60,7 +60,7 @@ def saved_work(lab: Lab, names: Sequence[str]) -> tuple[Path, Program] | None:
     for file in _saved_files(lab):
         with suppress(OSError, CourseError):
             program = saved_program(lab, names, read_saved(file, lab))
-            if program.compile_errors or not Starter.of(lab).is_all_of(program.own):
+            if program.compile_errors or not Starter.of(lab).is_all_of(program.own_without_tests):
                 return file, program
     return None
 

@@ -64,11 +64,14 @@ def doubtful_statements(
         elif cell not in selection.cells and (name := _first_live(changed, statement, definitions)):
             definition = definitions.last(name)
             is_own = definition is not None and definitions.cell_of[definition] in selection.cells
+            home = name if is_own else min(classes[-1].binds)
+            # Above the classes, an assignment would count.
+            may_count = cell.is_new and is_own and name in statement.binds
+            advice = ". If it stands above your classes, save the notebook" if may_count else ""
             notes.setdefault(
                 (cell, name),
                 f"{cell.cite(statement)} may change `{name}`, but its cell is an experiment and "
-                f"was not judged. To keep it, move it to the cell that defines "
-                f"`{name if is_own else min(classes[-1].binds)}`",
+                f"was not judged. To keep it, move it to the cell that defines `{home}`{advice}",
             )
     return shortened(list(notes.values()))
 

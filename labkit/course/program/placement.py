@@ -37,7 +37,12 @@ def placed_cells(notebook: dict[str, Any], file: Path | None) -> list[Cell]:
         return is_old and cell.trees not in saved_versions and not has_code
 
     return [
-        replace(cell, place=places[cell.label], is_outdated=cell.is_outdated or has_gone(cell))
+        replace(
+            cell,
+            place=places[cell.label],
+            is_new=places[cell.label] >= len(saved),
+            is_outdated=cell.is_outdated or has_gone(cell),
+        )
         for cell in answer_cells(notebook, frozenset().union(*saved_versions))
     ]
 
@@ -58,15 +63,17 @@ def _places(
     by_id = {cell_id: place for place, cell_id in enumerate(saved)}
     by_trees = {cell.trees: place for place, cell in reversed(list(enumerate(saved.values())))}
     by_names: dict[frozenset[str], int] = {}
-    has_saved_ids = not by_id.keys().isdisjoint(ids.values())  # VS Code sends other ones.
+    if by_id.keys().isdisjoint(ids.values()):  # VS Code sends other ids than those in the file.
+        saved_runs = [run for run in runs if run.label in ids and run.trees in by_trees]
+        by_id = {ids[run.label]: by_trees[run.trees] for run in saved_runs}
+    unnamed: dict[tuple[str, ...], int] = {}  # A session's first runs have no ids.
     places = {}
     for new_place, run in enumerate(runs, len(saved)):
         if cell_id := ids.get(run.label):
-            first_place = new_place if has_saved_ids else by_trees.get(run.trees, new_place)
-            place = by_id.setdefault(cell_id, first_place)
+            place = by_id.setdefault(cell_id, unnamed.get(run.trees, new_place))
         else:  # It is taken for an edit of the last cell whose names it all defines again.
             edited = (by_names[names] for names in reversed(by_names) if names <= run.defined_names)
-            place = by_trees.setdefault(run.trees, next(edited, new_place))
+            place = unnamed.setdefault(run.trees, by_trees.get(run.trees, next(edited, new_place)))
         if names := frozenset(run.defined_names):
             by_names.pop(names, None)
             by_names[names] = place

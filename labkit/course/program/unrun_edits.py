@@ -6,6 +6,7 @@ edit is not saved yet. It is certainly newer if the file was written after the c
 
 from __future__ import annotations
 
+import builtins
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
@@ -122,33 +123,44 @@ def find_deleted_statement(
     program, executed = assemble(lab, names, placed_cells(notebook, file), saved=False)
     needed = executed.select(program.names)
     read_names = set().union(*(statement.reads for statement in needed))
-    # The given code provides its imports anyway.
     read_names -= {name for each in statements(program.cells[0][1]) for name in each.binds}
     for statement in needed:
-        cell = executed.cell_of[statement]
-        used_names = statement.binds & read_names
-        lost_names = {
-            name for name in used_names if not any(each.defines(name) for each in written)
-        }
-        if lost_names and (cell.is_outdated or cell.label not in recent_labels):
-            problem = (
-                f"Your program uses the `{min(lost_names)}` that ran as {cell.label}, but the "
-                "notebook no longer defines it, so the grader will not find it. Write it again. If "
-                "you have only moved it, run its new cell."
-            )
-            if cell.label in recent_labels or any(each.defines(min(lost_names)) for each in saved):
-                return problem  # Jupyter does not tell a kernel that cells were split or merged.
-            raise CourseError(problem)
+        if (label := executed.cell_of[statement].label) not in recent_labels:
+            _refuse_lost_names(statement.binds & read_names, label, [*written, *saved])
 
     written_trees = {tree for cell in written for tree in cell.trees}
+    written_names = {name for cell in written for each in cell.statements for name in each.binds}
+    for statement in needed:
+        cell = executed.cell_of[statement]
+        is_imported = (
+            isinstance(statement.code, Import)
+            and statement.binds & read_names <= written_names
+            and "*" not in statement.binds
+        )
+        if cell.is_outdated and statement.tree not in written_trees and not is_imported:
+            return _explain_deleted(cell.cite(statement))
     for place, statement in program.added_statements.items():
         is_old = program.cells[place[0]][0] not in recent_labels
         if is_old and place in program.settings and statement.tree not in written_trees:
-            return (
-                f"This result includes {program.citations[place]}, which the saved notebook no "
-                "longer has. Run that cell again, or restart the kernel and run all cells."
-            )
+            return _explain_deleted(program.citations[place])
     return ""
+
+
+def _refuse_lost_names(names: set[str], label: str, written: Sequence[Cell]) -> None:
+    for name in sorted(names - vars(builtins).keys()):
+        if not any(cell.defines(name) or cell.defines("*") for cell in written):
+            raise CourseError(
+                f"Your program uses the `{name}` that ran as {label}, but the saved notebook does "
+                "not define it in a cell that compiles, so the grader will not find it. Write it "
+                "again, or save the notebook if it is still there."
+            )
+
+
+def _explain_deleted(citation: str) -> str:
+    return (
+        f"This result includes {citation}, which the notebook no longer has there. If you have "
+        "moved it, run its new cell. Otherwise restart the kernel and run all cells."
+    )
 
 
 def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any], file: Path) -> str:
@@ -186,6 +198,19 @@ def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any],
                 written=written,
             )
             return f"{file.name} defines {name} more than once. {explanation}"
+
+    # A loop or `+=` gives a variable another value without replacing its definition.
+    selected = executed.select(program.used_names)
+    unused_trees = {each.tree for each in executed.cell_of} - {each.tree for each in selected}
+    read_names = set().union(*(each.reads for each in selected))
+    for statement in written.select(saved_program.names):
+        is_update = not (statement.replaces or isinstance(statement.code, Import))
+        if is_update and statement.tree in unused_trees and statement.binds & read_names:
+            return (
+                f"The grader also runs {written.cell_of[statement].cite(statement)}, which changes "
+                f"`{min(statement.binds & read_names)}`. If it is an experiment, move it below "
+                "your classes, and save the notebook. Otherwise run your cells from the top."
+            )
     return ""
 
 

@@ -4,6 +4,7 @@ import json
 import os
 import random
 import time
+from functools import partial
 
 import pytest
 
@@ -11,7 +12,7 @@ from labkit.catalog import CourseError
 from labkit.course.program.answer import executed_program, run_program
 from labkit.course.program.assembly import saved_program
 from labkit.course.program.given import given_source
-from labkit.course.program.unrun_edits import find_deleted_statement
+from labkit.course.program.unrun_edits import find_deleted_statement, find_hidden_answer
 from labkit.run_times import run_times
 from tests.harness.courses import notebook
 from tests.harness.suites import COURSE
@@ -91,6 +92,7 @@ def test_an_unsaved_cell_stays_an_experiment_when_the_answer_runs_again(tmp_path
     steps = [*PROGRAM.items(), PROGRAM, ("new", "GAP = 5"), ("answer", CELLS["answer"])]
     program = checked(tmp_path / "bully.ipynb", *steps)
     assert state_of(program) == STATE and "`GAP = 5` in line 1 of In [7]" in program.notes[0]
+    assert program.notes[0].endswith("If it stands above your classes, save the notebook")
 
 
 @pytest.mark.usefixtures("slow")
@@ -102,6 +104,7 @@ def test_the_half_of_a_split_cell_that_has_not_run_again_keeps_its_settings(tmp_
 
 
 USER = "class Bully(Node):\n    state = lambda: helper"
+CONSTANTS = "x = 1\nhelper = x"
 HELPERS = ["helper = 1", "def helper(): pass", "from math import pi as helper"]
 
 
@@ -122,8 +125,31 @@ def test_a_definition_that_the_saved_notebook_has_lost_is_refused(helper, has_id
         ([("helper", "helper = 1"), ("answer", USER), {"a": f"helper = 1\n{USER}"}], False),
         ([("helper", "helper = 1"), ("answer", USER), {"answer": "print(1)"}], False),
         ([{"answer": USER}, ("helper", "helper = 1"), ("helper", "1"), ("answer", USER)], True),
+        ([{"a": USER}, ("h", "helper = 1"), ("a", USER), ("b", f"{USER} + 1"), ("b", "1")], True),
+        (
+            [("a", f"from math import e as helper\n{USER}"), {"a": f"from os import *\n{USER}"}],
+            False,
+        ),
+        ([("h", CONSTANTS), ("a", USER), {"h": CONSTANTS, "a": USER}, ("new", "x = 2")], False),
     ],
-    ids=["unsaved", "merged", "another file", "overwritten"],
+    ids=["unsaved", "merged", "another file", "overwritten", "old version", "star", "what if"],
 )
 def test_a_definition_that_may_still_be_there_is_not_refused(steps, warns, tmp_path):
     assert bool(checked(tmp_path / "bully.ipynb", *steps, result=warning_in)) == warns
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_loop_that_only_the_grader_would_run_is_named(tmp_path):
+    cells = {"h": "helper = 1", "loop": "for helper in (1, 2):\n    pass", "a": USER}
+    steps = [*cells.items(), ("h", cells["h"]), cells]
+    problem = checked(
+        tmp_path / "bully.ipynb", *steps, result=partial(find_hidden_answer, LAB, ["Bully"])
+    )
+    assert "also runs `for helper in (1, 2):`" in problem
+
+
+@pytest.mark.usefixtures("slow")
+def test_other_ids_than_those_in_the_file_are_placed_by_their_text(tmp_path):
+    runs = [("answer", "class Bully(Node): pass"), *CELLS.items()]
+    steps = [*((f"vscode:{id}", text) for id, text in runs), CELLS]
+    assert state_of(checked(tmp_path / "bully.ipynb", *steps)) == STATE

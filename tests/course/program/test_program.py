@@ -120,6 +120,11 @@ ARRANGEMENTS = {
     ],
     "with one of two imports on a line": ["import no_such_module, math", uses("math.floor(1.5)")],
     "with a star import": ["from math import *", uses("floor(1.5)")],
+    "with a star import beside a broken cell": [
+        "from math import *",
+        uses("floor(1.5)"),
+        "for x in",
+    ],
     "with two submodules": [
         "import xml.dom\nimport xml.sax",
         uses("int(bool(xml.dom and xml.sax))"),

@@ -108,4 +108,4 @@ def test_only_the_latest_run_of_each_cell_counts(tmp_path: Path) -> None:
     assert program.judged == "judged the cells with `SEEN` (In [4]) and `Echo` (In [5])"
     (note,) = program.notes
     assert note.startswith("`SEEN.append(97)` in line 1 of In [6] may change `SEEN`")
-    assert "`SEEN.append(1)` in line 3 of In [5], which the saved notebook no longer has" in warning
+    assert "`SEEN.append(1)` in line 3 of In [5], which the notebook no longer has" in warning

@@ -65,7 +65,7 @@ def test_every_status_is_explained_on_a_page_that_needs_no_network(status: str) 
 
 @pytest.mark.usefixtures("sandbox")
 def test_a_failure_has_a_replay_a_seed_and_the_code_that_was_graded() -> None:
-    made, html = echo.graded(echo.wrong("True") + "print('a trial')")
+    made, html = echo.graded(echo.wrong("True") + "Cluster(Echo, size=1).run(1)  # a trial")
     assert html.count("<iframe") == 1 and made.parts[0].seed in range(2)
     assert f'part="small", seed={made.parts[0].seed}, version="{made.version}")' in unescape(html)
     assert "-9 if True" in html and "a trial" not in html
