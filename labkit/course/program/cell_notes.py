@@ -14,20 +14,18 @@ MAX_NAMED_STATEMENTS = 4
 
 
 def judged_cells(selection: Selection, names: Collection[str]) -> str:
-    """Say which cells are the program, each by one of the lab's classes or else by a used name."""
+    """Say which cells are the program, each by the lab's classes or else by its first used name."""
     definitions = selection.definitions
-    defined: dict[Cell, set[str]] = {}
-    selected = sorted([*selection.needed, *selection.added], key=definitions.place_of)
-    for statement in selected:
+    defined: dict[Cell, list[str]] = {}
+    for statement in sorted([*selection.needed, *selection.added], key=definitions.place_of):
         if (cell := definitions.cell_of[statement]) in selection.cells:
-            defined.setdefault(cell, set()).update(statement.binds & cell.defined_names)
-    read_names = set().union(*(statement.reads for statement in selected))
+            defined.setdefault(cell, []).extend(sorted(statement.binds & cell.defined_names))
     titles = []
     for cell, cell_names in defined.items():
-        name = max(
-            cell_names.intersection(names) or cell_names & read_names or cell_names, default="*"
-        )
-        titles.append(f"`{name}` ({cell.label})" if cell.has_prompt else f"`{name}`")
+        used_names = [name for name in cell_names if name in selection.used_names] or cell_names
+        shown = [name for name in dict.fromkeys(cell_names) if name in names] or used_names[:1]
+        title = "/".join(f"`{name}`" for name in shown) or "a setting"
+        titles.append(f"{title} ({cell.label})" if cell.has_prompt else title)
     noun = "cell" if len(titles) == 1 else "cells"
     counted = [
         title if count == 1 else f"{title} ({count} cells)"

@@ -159,7 +159,7 @@ def _refuse_lost_names(names: set[str], label: str, written: Sequence[Cell]) -> 
 def _explain_deleted(citation: str) -> str:
     return (
         f"This result includes {citation}, which the notebook no longer has there. If you have "
-        "moved it, run its new cell. Otherwise restart the kernel and run all cells."
+        "moved it, run its new cell. Otherwise run the version to keep, or restart the kernel."
     )
 
 

@@ -153,3 +153,16 @@ def test_other_ids_than_those_in_the_file_are_placed_by_their_text(tmp_path):
     runs = [("answer", "class Bully(Node): pass"), *CELLS.items()]
     steps = [*((f"vscode:{id}", text) for id, text in runs), CELLS]
     assert state_of(checked(tmp_path / "bully.ipynb", *steps)) == STATE
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_result_for_a_cell_that_is_deleted_but_not_yet_saved_says_so(tmp_path):
+    def after_deleting(namespace, file):
+        namespace["get_ipython"]().parent_header = {"metadata": {"deletedCells": ["copy"]}}
+        namespace["get_ipython"]().run_cell("pass", store_history=True, cell_id="check")
+        return warning_in(namespace, file)
+
+    cells = {"h": "helper = 1", "a": USER}
+    steps = [*cells.items(), cells, ("copy", f"{USER} + 1")]
+    warning = checked(tmp_path / "bully.ipynb", *steps, result=after_deleting)
+    assert "`class Bully(Node):` in line 1 of In [4], which the notebook no longer has" in warning
