@@ -69,13 +69,14 @@ def _places(
     unnamed: dict[tuple[str, ...], int] = {}  # A session's first runs have no ids.
     places = {}
     for new_place, run in enumerate(runs, len(saved)):
+        # A run without an id is taken to be edited by the next that defines all of its names.
+        edited = (by_names[names] for names in reversed(by_names) if names <= run.defined_names)
+        place = unnamed.get(run.trees, next(edited, new_place))
         if cell_id := ids.get(run.label):
-            place = by_id.setdefault(cell_id, unnamed.get(run.trees, new_place))
-        else:  # It is taken for an edit of the last cell whose names it all defines again.
-            edited = (by_names[names] for names in reversed(by_names) if names <= run.defined_names)
-            place = unnamed.setdefault(run.trees, by_trees.get(run.trees, next(edited, new_place)))
+            places[run.label] = by_id.setdefault(cell_id, place)
+            continue
+        places[run.label] = unnamed[run.trees] = by_trees.get(run.trees, place)
         if names := frozenset(run.defined_names):
             by_names.pop(names, None)
-            by_names[names] = place
-        places[run.label] = place
+            by_names[names] = places[run.label]
     return places
