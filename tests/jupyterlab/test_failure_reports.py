@@ -7,6 +7,7 @@ from labkit.catalog import cells
 from labkit.explore.counterexamples.counterexample_view import counterexample_html
 from tests.harness.lab import Lab
 from tests.harness.suites import COURSE
+from tests.jupyterlab.test_two_cells import do
 from tests.labs.test_stages import program_after
 from tests.view.failures import failure
 
@@ -83,9 +84,8 @@ def test_a_new_verdict_comes_into_view_unless_the_learner_has_scrolled_away(lab:
 
 def test_a_labs_check_shows_its_track_and_task_once_and_then_the_diagram(lab: Lab) -> None:
     code = f"{GIVEN}\n\n{program_after('raft-election', 1)}"
-    edit = "Raft.edited = True"
     call = 'from labkit.course import check\ncheck("raft-election")'
-    sources = [code, call, edit, call, PAGE_OF_TEXT]
+    sources = [code, call, call, PAGE_OF_TEXT]
     page = lab.open(lab.write("stages.ipynb", *sources), width=1366, height=650)
     shift_enter(page, 0, "start")
     cell = shift_enter(page, 1, "end")
@@ -98,8 +98,8 @@ def test_a_labs_check_shows_its_track_and_task_once_and_then_the_diagram(lab: La
     # With its long title, this stage's track is wider than the window.
     assert cell.locator(".lk-track").bounding_box()["height"] < 30
 
-    shift_enter(page, 2, "center")
-    cell = shift_enter(page, 3, "center")
+    do(page, "run-cell", 0, f"{code}\nRaft.edited = True")
+    cell = shift_enter(page, 2, "center")
     wait_for_diagram(cell)
     for part in (".lk-track .done", ".lk-goal", ".lk-failure img"):
         expect(cell.locator(part)).to_be_in_viewport(ratio=1)

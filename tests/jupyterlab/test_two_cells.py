@@ -7,9 +7,9 @@ from tests.harness.lab import Lab
 from tests.harness.suites import COURSE
 
 GIVEN, SOLUTION = cells.read_sources(COURSE.lab("rpc").solved)
-PROGRAM = f"{GIVEN}\n{SOLUTION}\nStore.version = lambda: VERSION"
-ONE = "VERSION = 1"
-TWO = "VERSION = 2"
+PROGRAM = f"{GIVEN}\n{SOLUTION}\nStore.version = lambda: version()"
+ONE = "def version(): return 1"
+TWO = "def version(): return 2"
 CHECK = """from labkit.course import check
 print(check("rpc", part="store", seed=0).texts("warning"))"""
 
