@@ -20,6 +20,7 @@ from labkit.grade.grades import (
     Grade,
     PartGrade,
     Submission,
+    WrittenAnswer,
     student_label,
 )
 from labkit.grade.results.choice import describe_choice, is_undecided
@@ -61,6 +62,7 @@ class Mark:
         choice: The note of the verdict that says which of several answers counts, or "".
         similar_to: The share of common code with each mark that it is paired with, by label.
         findings: Reasons for review that the verdict does not show. Only staff see them.
+        written: As in `Answer`.
         scaled: The score and the maximum as they are uploaded, if the LMS has another maximum.
     """
 
@@ -75,6 +77,7 @@ class Mark:
     choice: str = ""
     similar_to: dict[str, float] = field(default_factory=dict)
     findings: list[str] = field(default_factory=list)
+    written: dict[str, WrittenAnswer] = field(default_factory=dict)
     scaled: tuple[str, float] | None = None
 
     @property
@@ -110,6 +113,11 @@ class Mark:
     def late(self) -> bool:
         """Whether the LMS calls the submission late. That does not change the score."""
         return self.submission is not None and self.submission.late
+
+    @property
+    def group(self) -> str:
+        """The group in the LMS that has handed in the submission, or ""."""
+        return self.submission.group if self.submission else ""
 
     @property
     def is_unsafe(self) -> bool:
@@ -228,6 +236,7 @@ def _mark_of(attempt: Attempt, lab: str, store: ResultStore) -> Mark:
     submission = attempt.first.submission
     unreadable = Grade(status="unreadable", message=submission.error)
     mark = Mark(submission.student, submission.name, lab, verdict=unreadable, submission=submission)
+    mark.written = attempt.first.written
     if submission.error:
         return mark
 
@@ -283,7 +292,8 @@ def compare_programs(course: Course, lab: str, marks: Sequence[Mark]) -> similar
     pairs = []
     for pair in similar.pairs:
         (first, first_path, _), (second, second_path, _) = (programs[int(k)] for k in pair.students)
-        if first is second or second.label in first.similar_to:
+        are_partners = first.group and first.group == second.group
+        if first is second or are_partners or second.label in first.similar_to:
             continue
         pairs.append(replace(pair, students=(first.student, second.student)))
         for mark, path, other in ((first, first_path, second), (second, second_path, first)):

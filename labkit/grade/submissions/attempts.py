@@ -5,13 +5,13 @@ Which of them counts is decided by running them: see `labkit.grade.results.choic
 
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import islice, product
 
 from labkit.course.notebook.hand_in import progress_in
 from labkit.course.notebook.kept_code import KEPT_FILE
-from labkit.grade.grades import Submission
+from labkit.grade.grades import Submission, WrittenAnswer
 from labkit.grade.submissions.answers import BlankAssignment
 from labkit.grade.submissions.candidates import Candidate, Notebook
 
@@ -21,10 +21,16 @@ MAX_LISTED_FILES = 5  # in a message
 
 @dataclass(frozen=True, kw_only=True)
 class Answer:
-    """A file that may count for a student, and its notebook without outputs."""
+    """A file that may count for a student.
+
+    Attributes:
+        notebook: Its notebook, without outputs and text.
+        written: By each question's name, this file's answer, or else that of another file.
+    """
 
     submission: Submission
     notebook: Notebook
+    written: dict[str, WrittenAnswer] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -87,13 +93,13 @@ def attempt_of(files: Sequence[Candidate], lab: str, blank: BlankAssignment) -> 
     other_paths = [file.path for file in others[:MAX_LISTED_FILES]]
 
     if len(contenders) > MAX_ANSWERS:
-        answer = _as_answer(contenders[0], lab, other_paths)
+        answer = _as_answer(contenders[0], lab, other_paths, files)
         answer.submission.error = _too_many_answers(paths)
         return Attempt(answers=[answer], paths=paths)
     refusals = (_why_unread(file) for file in others if file.is_refused)
     damage = [_why_unread(file) for file in others if file.error and not file.is_refused]
     return Attempt(
-        answers=[_as_answer(file, lab, other_paths) for file in contenders],
+        answers=[_as_answer(file, lab, other_paths, files) for file in contenders],
         paths=paths,
         refusal=next(refusals, ""),
         damage=damage[:MAX_LISTED_FILES],
@@ -155,7 +161,9 @@ def _too_many_answers(paths: Sequence[str]) -> str:
     )
 
 
-def _as_answer(file: Candidate, lab: str, other_paths: list[str]) -> Answer:
+def _as_answer(
+    file: Candidate, lab: str, other_paths: list[str], all_files: Sequence[Candidate]
+) -> Answer:
     submission = Submission(
         student=file.upload.student,
         name=file.upload.name,
@@ -163,10 +171,16 @@ def _as_answer(file: Candidate, lab: str, other_paths: list[str]) -> Answer:
         feedback=file.upload.feedback,
         time=file.upload.time,
         late=file.upload.late,
+        group=file.upload.group,
         error=file.error_for(lab),
         others=other_paths,
     )
-    return Answer(submission=submission, notebook=file.notebook)
+    written: dict[str, WrittenAnswer] = {}
+    for each in (file, *all_files):
+        if each.lab in ("", lab):
+            for name, text in each.written.items():
+                written.setdefault(name, WrittenAnswer(text, each.path))
+    return Answer(submission=submission, notebook=file.notebook, written=written)
 
 
 def _with_units_joined(

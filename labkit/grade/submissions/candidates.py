@@ -46,6 +46,7 @@ class Candidate:
         may_hide_code: Whether it is a notebook, a source file or a zip that could not be read.
         is_refused: Whether it could be read after a person has converted or extracted it.
         is_answer: Whether it has the student's own work for `lab`.
+        written: Its answers to written questions, by their names. No answer is empty.
     """
 
     upload: Upload
@@ -57,6 +58,7 @@ class Candidate:
     may_hide_code: bool = False
     is_refused: bool = False
     is_answer: bool = False
+    written: dict[str, str] = field(default_factory=dict)
 
     @property
     def is_source_file(self) -> bool:

@@ -59,7 +59,7 @@ class Upload:
         assignment: nbgrader's folder for the assignment.
         order: A sort key, which is higher for a later upload.
 
-    `feedback`, `late` and `time` are as in `Submission`.
+    `feedback`, `late`, `group` and `time` are as in `Submission`.
     """
 
     file: File
@@ -73,6 +73,7 @@ class Upload:
     order: int = 0
     feedback: str = ""
     late: bool = False
+    group: str = ""
     time: str = ""
 
 

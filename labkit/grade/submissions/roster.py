@@ -222,13 +222,16 @@ class Roster:
         lab: str,
         wanted: str | None = None,
         *,
+        stage: int | None = None,
         course_names: Collection[str] = (),
+        taken: Collection[str] = (),
     ) -> str:
-        """Return the header of the column for the marks of a lab.
+        """Return the header of the column for the marks of a lab, or of its checkpoint at a stage.
 
-        In Canvas, this is the `wanted` one, or else the one whose title names the lab. A title that
-        also names another of the `course_names` may be that assignment's, as "unit-paxos" is for
-        the lab "paxos". A plain table need not have the column yet.
+        In Canvas, this is the `wanted` one, or else the one whose title names the lab, and also
+        "stage N" for a checkpoint. A title that also names another of the `course_names` may be
+        that assignment's, as "unit-paxos" is for the lab "paxos". The columns whose numbers are
+        `taken` have the lab's other marks. A plain table need not have the column yet.
 
         Raises:
             LabkitError: The name matches none or several of Canvas's assignments. Canvas would
@@ -236,18 +239,23 @@ class Roster:
         """
         if self.kind == "moodle":
             return self._header[self._table.moodle_maximum - 1]
-        phrase = _normalize_words(wanted or lab)
+        name = lab if stage is None else f"{lab} stage {stage}"
         if self.kind == "plain":
-            title = wanted or lab
+            title = wanted or name
             return next((each for each in self._header if words(each) == words(title)), title)
 
         assignments = filter(None, map(CANVAS_ASSIGNMENT.fullmatch, self._header))
         titles = {match[0]: _normalize_words(match["title"]) for match in assignments}
+        phrase = _normalize_words(wanted or lab)
         matches = [header for header in titles if phrase in _normalize_words(header)]
         if wanted is None:
             others = [other for other in map(_normalize_words, course_names) if other not in phrase]
             matches = [
-                header for header in matches if not any(other in titles[header] for other in others)
+                header
+                for header in matches
+                if not any(other in titles[header] for other in others)
+                and _stage_in(titles[header].replace(phrase, " ", 1)) == stage
+                and canvas_number(header) not in taken
             ]
         matches = [header for header in matches if titles[header] == phrase] or matches
         if len(matches) == 1:
@@ -255,13 +263,18 @@ class Roster:
             return matches[0]
         if not titles:
             raise LabkitError(
-                f"{self.name} has no assignments. Create one for {lab}, and export again."
+                f"{self.name} has no assignments. Create one for {name}, and export again."
             )
         choices = ", ".join(map(repr, matches or titles))
         raise LabkitError(
-            f"Which column of {self.name} is for {lab}? Name one with --column: {choices}. If "
+            f"Which column of {self.name} is for {name}? Name one with --column: {choices}. If "
             "none is, create the assignment in Canvas, and export again."
         )
+
+    def numbered_column(self, wanted_number: str) -> str | None:
+        """Return the header of Canvas's column with a number, whatever its title is now."""
+        headers = (each for each in self._header if canvas_number(each) == wanted_number)
+        return next(headers, None) if wanted_number else None
 
     def _require_canvas_maximum(self, column: str) -> None:
         maximum = self.maximum(column)  # It is empty for an assignment without points.
@@ -357,6 +370,18 @@ def read_roster(file: Path, encoding: str | None = None) -> Roster:
             f"{file} is not a class list. Give the submissions first, and then --roster export.csv."
         )
     return Roster(file.read_bytes(), str(file), encoding)
+
+
+def canvas_number(header: str) -> str:
+    """Return the number of the assignment in a header such as "Lab 1 (55)", or ""."""
+    match = CANVAS_ASSIGNMENT.fullmatch(header)
+    return match["number"] if match else ""
+
+
+def _stage_in(title: str) -> int | None:
+    """Return the last stage that a normalized title names, as 2 for " lab stages 1 2 "."""
+    match = re.search(r" stages? (?:1 (?:to |and )?)?(\d{1,3}) ", title)
+    return int(match[1]) if match else None
 
 
 def numbered(name: str, participant: str) -> str:

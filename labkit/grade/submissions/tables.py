@@ -52,7 +52,7 @@ TOTALS_LABEL = re.compile(
     r"|\d+ (students|rows)"
 )
 
-CANVAS_ASSIGNMENT = re.compile(r"(?P<title>.*)\(\d+\)")  # a column's header, with Canvas's id
+CANVAS_ASSIGNMENT = re.compile(r"(?P<title>.*)\((?P<number>\d+)\)")  # the header of a column
 # The columns of Canvas's export that describe the student, in the order that its import expects.
 CANVAS_IDENTITY_COLUMNS = (
     "Student",
