@@ -24,6 +24,13 @@ def load(name: str) -> Exercise:
     Raises:
         CourseError: There is no such lab, or its `checks.py` is missing or cannot be imported.
     """
+    points = current_course().lab(name).points
+    exercise = load_unscaled(name)
+    return exercise if points is None else exercise.scaled(points)
+
+
+def load_unscaled(name: str) -> Exercise:
+    """Load the checks of a lab with the parts' own points, or raise what `load` does."""
     lab = current_course().lab(name)
     file = lab.folder / "checks.py"
     if not file.is_file():
@@ -39,8 +46,6 @@ def load(name: str) -> Exercise:
             f"{file} does not define `exercise`. End it with `exercise = Exercise(title, nodes, "
             "parts)`."
         )
-    if lab.points is not None:
-        exercise = exercise.scaled(lab.points)
     return replace(exercise, name=name)
 
 

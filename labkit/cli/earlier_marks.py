@@ -1,26 +1,30 @@
 """Keeps `labkit grade` from replacing a class's marks by accident, and keeps replaced ones."""
 
 from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 
-from labkit.catalog import Assignment, Course, UnitAssignment
+from labkit.catalog import Course
 from labkit.cli.summary import MAX_LISTED_STUDENTS
+from labkit.course.files.stored import UnreadableFile
 from labkit.errors import LabkitError
 from labkit.grade.grades import UNUSABLE, digest_of
-from labkit.grade.results import reports, upload
+from labkit.grade.results import columns, kept_work, reports, upload
 from labkit.grade.results.files import write_file
 from labkit.grade.results.marks import FEEDBACK
+from labkit.grade.results.record import RECORD, Column, Record, read_record
 from labkit.grade.results.reports import RecordedMark
 from labkit.grade.results.store import ResultStore
-from labkit.grade.submissions.attempts import Attempt
-from labkit.grade.submissions.candidates import Notebook
+from labkit.grade.submissions.attempts import Attempt, Work
 from labkit.grade.submissions.collect import Collection
 from labkit.grade.submissions.roster import Roster
 from labkit.grade.submissions.sheets import CONTROL_CHARACTERS
 
 REPLACED = "replaced"  # the folder, within an assignment's, for the reports that --replace keeps
 REPORTS = (
+    RECORD,
     reports.GRADES_JSON,
     reports.GRADES_CSV,
     reports.REVIEW,
@@ -32,22 +36,76 @@ REPORTS = (
 )
 
 
-def refuse_lost_work(folder: Path, collection: Collection, roster: Roster | None) -> None:
+@dataclass(frozen=True, kw_only=True)
+class Earlier:
+    """What earlier commands have left in a folder of reports."""
+
+    folder: Path
+    marks: list[RecordedMark]
+    record: Record
+
+    def column(self, roster: Roster, header: str) -> Column:
+        """Return what is known about the column that these marks go to in a kind of roster."""
+        recorded = self.record.columns.get(roster.kind)
+        return recorded or columns.adopted_column(self.folder, self.marks, roster, header)
+
+
+def read_earlier(folder: Path, *, replaces: bool) -> Earlier:
+    """Read a folder of reports. If the command `replaces` them, it keeps a copy of a damaged file.
+
+    Raises:
+        UnreadableFile: A file is damaged, and would be overwritten.
+    """
+    tolerated = (UnreadableFile,) if replaces else ()
+    marks = []
+    record = Record()
+    with suppress(*tolerated):
+        marks = reports.read_marks(folder / reports.GRADES_JSON)
+    with suppress(*tolerated):
+        record = read_record(folder)
+    return Earlier(folder=folder, marks=marks, record=record)
+
+
+def refuse_other_column(earlier: Earlier, export: upload.Export | None) -> None:
+    """Raise `LabkitError` if a folder's marks go to another assignment in the same LMS."""
+    if export is None or export.roster.kind == "plain":
+        return
+    roster = export.roster
+    header = export.column.header
+    column = earlier.column(roster, header)
+    if columns.is_same_column(column, roster, header):
+        return
+    problem = f"the marks in {earlier.folder} are for {column.header!r}, and not for {header!r}"
+    if roster.kind == "moodle":
+        problem = (
+            f"the marks in {earlier.folder} are for another assignment in Moodle than "
+            f"{roster.name}, whose participants have other numbers"
+        )
+    raise LabkitError(
+        f"nothing was graded: {problem}. Their reports would be lost.\n"
+        "To grade a checkpoint, give its last stage with --stage.\n"
+        "To grade the lab for a second assignment, give that its own folder with --out.\n"
+        "If the first assignment was the wrong one, add --replace. It keeps the present reports "
+        f"in {earlier.folder / REPLACED}."
+    )
+
+
+def refuse_lost_work(earlier: Earlier, collection: Collection, roster: Roster | None) -> None:
     """Raise `LabkitError` if the reports in a folder count work that a collection lacks."""
+    folder = earlier.folder
     answers = [answer for attempt in collection.attempts.values() for answer in attempt.answers]
     downloaded_files = {each.submission.file for each in answers if not each.submission.source}
     lost_work = []
-    for mark in reports.read_marks(folder / reports.GRADES_JSON):
+    for mark in earlier.marks:
         if not mark.submission or mark.status == UNUSABLE:
             continue
-        student = _present_id(mark, roster)
-        submission = collection.submissions.get(student)
+        attempt = _attempt_of(mark, collection, roster)
         if mark.source:  # The download may still have the work that this file has replaced.
-            if submission is None or not submission.source:
+            if attempt is None or not _has_given_file(attempt, mark, earlier.record):
                 lost_work.append(f"{mark.label}, who was graded for {mark.source}")
-        elif submission is None and mark.submission not in downloaded_files:
+        elif attempt is None and mark.submission not in downloaded_files:
             lost_work.append(mark.label)
-        elif submission is not None and _has_only_replaced_work(collection.attempts[student], mark):
+        elif attempt is not None and _has_only_replaced_work(attempt, mark):
             lost_work.append(f"{mark.label}, who was graded for the later {mark.submission}")
     if not lost_work:
         return
@@ -65,56 +123,56 @@ def _has_only_replaced_work(attempt: Attempt, mark: RecordedMark) -> bool:
     return all(digest_of(answer.notebook) in mark.replaced_digests for answer in attempt.answers)
 
 
-def _present_id(mark: RecordedMark, roster: Roster | None) -> str:
-    """Return a student's id on the roster. Without one, their id may have been their name."""
-    student = roster.find(mark.student) if roster else None
-    return student.id if student else mark.student
+def _has_given_file(attempt: Attempt, mark: RecordedMark, record: Record) -> bool:
+    """Return whether a file is given by itself again, or the download has the same work."""
+    if attempt.first.submission.source:
+        return True
+    counted = record.attempts.get(mark.student)
+    return counted is not None and kept_work.is_within(counted.attempt, attempt)
 
 
-def refuse_later_download(
-    folder: Path, course: Course, collection: Collection, roster: Roster | None, store: ResultStore
+def _attempt_of(
+    mark: RecordedMark, collection: Collection, roster: Roster | None
+) -> Attempt | None:
+    student = kept_work.present_id(mark.student, mark.name, collection.attempts, roster)
+    return collection.attempts.get(student)
+
+
+def refuse_unrecorded_loss(
+    earlier: Earlier,
+    course: Course,
+    collection: Collection,
+    roster: Roster | None,
+    store: ResultStore,
 ) -> None:
-    """Raise `LabkitError` if a collection seems to have been handed in for a later assignment.
+    """Raise `LabkitError` if an earlier answer should go on counting, but the record lacks it.
 
-    A whole folder also holds the earlier labs, which its student may have improved since.
+    Reports from before labkit 1.2 have no record, and `kept_work` needs the answer's code.
     """
-    marks = reports.read_marks(folder / reports.GRADES_JSON)
-    marked = {_present_id(mark, roster): mark for mark in marks if mark.score is not None}
-    order = [assignment.name for assignment in sorted(course.assignments, key=_week_of)]
-    later_labs = set(order[order.index(collection.lab) + 1 :])
-
-    changed_students = []
-    answered_labs: set[str] = set()
-    for student, mark in marked.items():
-        later_answers = collection.answered_labs.get(student, set()) & later_labs
-        if not later_answers or student not in collection.attempts:
+    later_labs = kept_work.labs_after(course, collection.lab)
+    students = []
+    for mark in earlier.marks:
+        attempt = _attempt_of(mark, collection, roster)
+        if attempt is None or mark.score is None or mark.student in earlier.record.attempts:
             continue
-        # Any new answer may be the best, even if the one that has counted is still there.
-        if any(_is_new(answer.notebook, store) for answer in collection.attempts[student].answers):
-            changed_students.append(mark.label)
-            answered_labs |= later_answers
-    if len(changed_students) <= len(marked) / 2:
-        return
-    raise LabkitError(
-        f"nothing was graded: {collection.lab} already has marks, and this looks like the "
-        f"download for a later assignment. These students have an answer to {collection.lab} "
-        "that has not been graded before, and also answer "
-        f"{' or '.join(sorted(answered_labs))}:\n{_listing(changed_students)}\n"
-        "Check the download and --lab.\n"
-        f"If the new answers to {collection.lab} should count, add --replace. It keeps the "
-        f"present reports in {folder / REPLACED}."
-    )
-
-
-def _is_new(notebook: Notebook, store: ResultStore) -> bool:
-    stores = (store, store.standard)
-    return not any(each.is_graded(notebook) or each.other_grades(notebook) for each in stores)
-
-
-def _week_of(assignment: Assignment) -> int:
-    if isinstance(assignment, UnitAssignment):
-        return max(unit.week for unit in assignment.units)
-    return assignment.week
+        if mark.score and attempt.work < Work.DRAFT:
+            problem = "has no answer now"
+        elif labs := kept_work.later_answers(attempt, later_labs):
+            problem = f"has a new answer, beside one to {' and '.join(labs)}"
+        else:
+            continue
+        # The results show whether these files are the ones that have earned the mark.
+        scores = [store.scores_of(answer.notebook) for answer in attempt.answers]
+        if not (all(scores) and any(mark.score in each for each in scores)):
+            students.append(f"{mark.label}, who {problem}")
+    if students:
+        raise LabkitError(
+            f"nothing was graded: these students should keep their marks, but {earlier.folder} "
+            f"has no record of the answers that earned them:\n{_listing(students)}\n"
+            "Grade the earlier download once more, which records its answers, and then this one.\n"
+            "If their new files should count, add --replace. It keeps the present reports in "
+            f"{earlier.folder / REPLACED}."
+        )
 
 
 def _listing(students: Sequence[str]) -> str:

@@ -44,3 +44,10 @@ out_option: Callable[[Any], Any] = click.option(
     type=click.Path(path_type=Path),
     help="The folder for marks and feedback.  [default: grades/ in the course]",
 )
+
+stage_option: Callable[[Any], Any] = click.option(
+    "--stage",
+    metavar="N",
+    type=click.IntRange(1),
+    help="A checkpoint: judge only the lab's stages 1 to N.",
+)

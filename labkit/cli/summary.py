@@ -57,6 +57,16 @@ def print_drafts(marks: Sequence[Mark]) -> None:
     print_list("drafts, which are graded although they were not submitted", drafts)
 
 
+def print_kept_work(marks: Sequence[Mark]) -> None:
+    """List those whose earlier answer counts, because the list to review may be cut short."""
+    held = [mark.label for mark in marks if mark.is_held]
+    print_list("keep their earlier mark, since a later lab came with their changes", held)
+    if held:
+        print_line("    To accept one, give its file with --student. To accept all, add --replace.")
+    strays = [mark.label for mark in marks if mark.passed_over and not mark.is_held]
+    print_list("keep their earlier mark, since their later hand-in has no answer", strays)
+
+
 def print_roster(roster: Roster) -> None:
     """Say what a class list has been read as."""
     students = count_of(len(roster.students), "student")
@@ -68,12 +78,18 @@ def print_sheets(folder: Path, sheets: Sheets | None) -> None:
     if sheets is None:
         print_line("For a file of marks to upload to your LMS, add --roster with its export.")
         return
-    if not sheets.safe_marks and not sheets.differences:
+    if sheets.withheld:
+        warn(
+            f"{sheets.staleness}. So there is no {' and no '.join(sheets.withheld)}. Export the "
+            "marks again, and repeat the command"
+        )
+    elif not sheets.safe_marks and not sheets.differences:
         print_line("Nobody has a score, so there are no marks to upload.")
+    if not sheets.safe_marks and not sheets.differences:
         return
     if sheets.safe_marks:
         print_line(
-            f"Marks to upload ({len(sheets.safe_marks)}, for {sheets.column!r}, out of "
+            f"Marks to upload ({len(sheets.safe_marks)}, for {sheets.column.header!r}, out of "
             f"{sheets.maximum}): {folder / UPLOAD}",
             bold=True,
         )
@@ -87,7 +103,13 @@ def print_sheets(folder: Path, sheets: Sheets | None) -> None:
             print_line(f"    {difference}")
         print_line("  Delete from that file the rows that should not change, and upload it.")
     roster = sheets.roster
-    print_line(f"  If marks were entered after you exported {roster.name}, export it again first.")
+    if sheets.staleness:
+        print_line(f"  These marks are unchanged, but {sheets.staleness}.")
+        print_line("  Before you upload them a second time, export again and repeat the command.")
+    else:
+        print_line(
+            f"  If marks were entered after you exported {roster.name}, export it again first."
+        )
     if roster.kind == "moodle":
         _print_moodle_advice(roster)
 

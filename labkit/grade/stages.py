@@ -1,11 +1,13 @@
-"""Groups the parts of a grade by the lab's stages, and says where a student has stopped."""
+"""A lab's stages in grading: which a checkpoint judges, and where a student has stopped."""
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
-from itertools import groupby
+from dataclasses import dataclass, replace
+from itertools import groupby, islice
 
 from labkit.authoring.exercise import ADVERSARY_HEADING, Exercise
+from labkit.authoring.labs import load
+from labkit.catalog import CourseError
 from labkit.checkers.runs.invariants import NO_EXCEPTIONS
 from labkit.grade.grades import Grade, PartGrade
 from labkit.shared_memory.graph import NO_ERRORS
@@ -16,6 +18,41 @@ RAISES = "Exceptions in most parts"
 FINISHED = "Finished"
 # The grades at these places do not show how far their authors have come.
 APART = (UNTOUCHED, RAISES)
+
+
+def load_up_to(lab: str, stage: int | None) -> Exercise:
+    """Load the checks of a lab's stages 1 to `stage`, or all of them for None.
+
+    Raises:
+        CourseError: As for `load`, or there is no such stage, or those stages have no points.
+    """
+    exercise = load(lab)
+    if stage is None:
+        return exercise
+    if not exercise.stages:
+        raise CourseError(f"{lab} has no stages, so it has no checkpoint. Leave out --stage.")
+    exercise.stage(stage)  # raises if there is none
+    names = [name for names in islice(exercise.track.values(), stage) for name in names]
+    stages = dict(islice(exercise.stages.items(), stage))
+    checkpoint = replace(exercise.only(*names), stages=stages, skippable=())
+    if not checkpoint.max:
+        raise CourseError(f"{lab} has no points in {stages_up_to(stage)}. Choose a later stage.")
+    return checkpoint
+
+
+def stages_up_to(stage: int) -> str:
+    """Name the stages of a checkpoint."""
+    return "stage 1" if stage == 1 else f"stages 1 to {stage}"
+
+
+def checkpoint_note(stage: int) -> str:
+    """Tell a student what a checkpoint's points are for."""
+    return f"this is a checkpoint, which covers only {stages_up_to(stage)}"
+
+
+def assignment_title(name: str, stage: int | None) -> str:
+    """Return an assignment's name, with the stages of its checkpoint if it is one."""
+    return name if stage is None else f"{name}, {stages_up_to(stage)}"
 
 
 def headings_by_part(exercise: Exercise) -> dict[str, str]:

@@ -84,6 +84,7 @@ def grade_units(
         message=f"{sum(items)} of {len(items)} tasks, predictions and challenges count",
         score=round_points(sum(points)),
         max=assignment.points,
+        unrounded_score=sum(points),
         notes=notes,
         ambiguous=bool(notes),
         ran=True,

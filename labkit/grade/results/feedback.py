@@ -18,7 +18,7 @@ from labkit.grade.grades import (
     round_points,
 )
 from labkit.grade.results.marks import Mark
-from labkit.grade.stages import UNTOUCHED
+from labkit.grade.stages import UNTOUCHED, checkpoint_note
 
 POINTS_KEPT = "The points that you earned in other parts count."
 STAFF_REVIEW = "The teaching staff will look at it."
@@ -133,6 +133,10 @@ def summary_of(mark: Mark) -> Summary:
 
 def _notes(mark: Mark) -> list[str]:
     notes = [sentence(note) for note in mark.verdict.notes]
+    if mark.stage is not None:
+        notes.insert(0, sentence(checkpoint_note(mark.stage)))
+    if mark.passed_over:
+        notes.append(sentence(mark.passed_over))
     if mark.submission and mark.submission.others:
         notes.append(f"Your other files were not graded: {', '.join(mark.submission.others)}.")
     if mark.scaled:

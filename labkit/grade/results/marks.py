@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from labkit.authoring.labs import load
 from labkit.catalog import Course, Lab
 from labkit.grade.grades import (
     GRADED,
@@ -21,13 +20,14 @@ from labkit.grade.grades import (
     PartGrade,
     Submission,
     WrittenAnswer,
+    digest_of,
     student_label,
 )
-from labkit.grade.results.choice import describe_choice, is_undecided
+from labkit.grade.results.choice import deciding_store, describe_choice
 from labkit.grade.results.files import file_name
 from labkit.grade.results.store import ResultStore, read_result
 from labkit.grade.review import similarity
-from labkit.grade.stages import fails_by_exceptions, stop_of
+from labkit.grade.stages import assignment_title, fails_by_exceptions, load_up_to, stop_of
 from labkit.grade.submissions.attempts import Attempt
 from labkit.grade.submissions.collect import Collection
 from labkit.grade.submissions.roster import Roster
@@ -44,6 +44,7 @@ OUT_OF_TIME_ADVICE = (
     "the same command tries it again. If that fails on an idle machine too, the program is far "
     "slower than the lab expects: raise the lab's `budget`, or enter a mark in the LMS"
 )
+HELD_ADVICE = "to accept it, give that file with --student, or add --replace"
 DRAFT_ADVICE = (
     "this is a draft, which the student has not submitted in Moodle. If drafts do not count, "
     "delete its row from the upload"
@@ -57,9 +58,13 @@ class Mark:
     Attributes:
         submission: What the student has handed in, if anything.
         result: The file of its result. The bulky evidence is read from there when it is needed.
+        stage: The last stage of a checkpoint, or None for the whole assignment.
+        digest: The digest of the notebook that counts.
         tokens: As in `GradingResult`.
         other_tokens: The same for the student's other answers, by their paths.
         choice: The note of the verdict that says which of several answers counts, or "".
+        passed_over: As in `Attempt`.
+        is_held: As in `Attempt`.
         similar_to: The share of common code with each mark that it is paired with, by label.
         findings: Reasons for review that the verdict does not show. Only staff see them.
         written: As in `Answer`.
@@ -72,9 +77,13 @@ class Mark:
     verdict: Grade
     submission: Submission | None = None
     result: Path | None = None
+    stage: int | None = None
+    digest: str = ""
     tokens: str = ""
     other_tokens: dict[str, str] = field(default_factory=dict)
     choice: str = ""
+    passed_over: str = ""
+    is_held: bool = False
     similar_to: dict[str, float] = field(default_factory=dict)
     findings: list[str] = field(default_factory=list)
     written: dict[str, WrittenAnswer] = field(default_factory=dict)
@@ -84,6 +93,11 @@ class Mark:
     def label(self) -> str:
         """The student's name and id, as messages to the staff give them."""
         return student_label(self.student, self.name)
+
+    @property
+    def title(self) -> str:
+        """The assignment's name, with the stages of a checkpoint."""
+        return assignment_title(self.lab, self.stage)
 
     @property
     def status(self) -> str:
@@ -139,6 +153,8 @@ class Mark:
         """The reasons why a person should look at this mark."""
         verdict = self.verdict
         reasons = list(self.findings)
+        if self.passed_over:
+            reasons += [self.passed_over, HELD_ADVICE] if self.is_held else [self.passed_over]
         if verdict.internals:
             uses = ", ".join(verdict.internals)
             reasons.append(f"the code touches the internals of labkit or Python: {uses}")
@@ -216,7 +232,8 @@ def marks_of(
     The collection is a result of `with_best_first`.
     """
     lab = collection.lab
-    total = course.assignment(lab).points or load(lab).max
+    assignment = course.assignment(lab)
+    total = load_up_to(lab, store.stage).max if isinstance(assignment, Lab) else assignment.points
     marks = [_mark_of(attempt, lab, store) for attempt in collection.attempts.values()]
 
     if roster is not None:
@@ -229,6 +246,7 @@ def marks_of(
         marks += [Mark(each.id, each.name, lab, verdict=Grade(status=MISSING)) for each in absent]
     for mark in marks:
         mark.verdict.max = total
+        mark.stage = store.stage
     return sorted(marks, key=lambda mark: mark.label.casefold())
 
 
@@ -237,11 +255,14 @@ def _mark_of(attempt: Attempt, lab: str, store: ResultStore) -> Mark:
     unreadable = Grade(status="unreadable", message=submission.error)
     mark = Mark(submission.student, submission.name, lab, verdict=unreadable, submission=submission)
     mark.written = attempt.first.written
+    mark.digest = digest_of(attempt.first.notebook)
+    mark.passed_over = attempt.passed_over
+    mark.is_held = attempt.is_held
     if submission.error:
         return mark
 
-    deciding_store = store.standard if is_undecided(attempt, store) else store
-    result = deciding_store.result_of(attempt.first.notebook)
+    results = deciding_store(attempt, store)
+    result = results.result_of(attempt.first.notebook)
     mark.tokens = result.tokens
     for answer in attempt.answers[1:]:
         mark.other_tokens[answer.submission.file] = store.standard.result_of(answer.notebook).tokens
@@ -249,7 +270,7 @@ def _mark_of(attempt: Attempt, lab: str, store: ResultStore) -> Mark:
         unreadable.message = attempt.refusal  # That file may earn more.
         return mark
 
-    mark.result = deciding_store.file_of(attempt.first.notebook)
+    mark.result = results.file_of(attempt.first.notebook)
     mark.verdict = result.verdict
     if attempt.damage and mark.verdict.status != "ok":
         mark.verdict.notes += attempt.damage
@@ -265,7 +286,9 @@ def scale_marks(marks: Sequence[Mark], roster: Roster, column: str) -> None:
     maximum = number(roster.maximum(column))
     for mark in marks:
         if maximum and maximum != mark.verdict.max and mark.score is not None:
-            mark.scaled = (roster.scaled(mark.score, mark.verdict.max, column), maximum)
+            unrounded = mark.verdict.unrounded_score
+            score = mark.score if unrounded is None else unrounded
+            mark.scaled = (roster.scaled(score, mark.verdict.max, column), maximum)
 
 
 def compare_programs(course: Course, lab: str, marks: Sequence[Mark]) -> similarity.Similarity:

@@ -22,7 +22,7 @@ from labkit.grade.grades import PartGrade
 from labkit.grade.results.anonymous import anonymous_run, public_diagnosis
 from labkit.grade.results.marks import Mark
 from labkit.grade.results.pages import render, titles_of_tasks
-from labkit.grade.stages import APART, FINISHED, count_stops
+from labkit.grade.stages import APART, FINISHED, assignment_title, count_stops
 from labkit.view import Replay
 
 # With fewer hand-ins behind a figure, the class could tell whose they are.
@@ -109,10 +109,11 @@ def overview_page(course: Course, lab: str, marks: Sequence[Mark]) -> str:
             for unit, titles in titles_of_tasks(course, lab).items()
         ]
         failures = []
+    name = load(lab).title if isinstance(assignment, Lab) else lab
     return render(
         "overview.html.j2",
         title=course.title,
-        lab=load(lab).title if isinstance(assignment, Lab) else lab,
+        lab=assignment_title(name, marks[0].stage if marks else None),
         total=len(hand_ins),
         is_shown=is_shown,
         polls=polls,

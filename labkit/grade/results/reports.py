@@ -28,6 +28,7 @@ REVIEW = "review.html"
 OVERVIEW = "overview.html"
 FEEDBACK_ZIP = "feedback.zip"
 ALL_MARKS = "all.csv"
+CHECKPOINT = "stage-"  # with a number, the folder for a checkpoint within its lab's
 FIGURES = "figures"  # the folder, within that of the results, for the drawings of failing runs
 COLUMNS = (
     "student",
@@ -59,6 +60,8 @@ class RecordedMark(msgspec.Struct, kw_only=True):
     name: str
     status: str
     score: float | None
+    max: float
+    late: bool
     submission: str
     source: str
     version: str
@@ -204,15 +207,29 @@ def write_feedback_zip(folder: Path, course: Course, marks: Sequence[Mark]) -> P
     return path
 
 
+def class_folder(out: Path, lab: str, stage: int | None) -> Path:
+    """Return the folder for a class's reports on an assignment, or on its checkpoint."""
+    return out / lab if stage is None else out / lab / f"{CHECKPOINT}{stage}"
+
+
+def class_folders(out: Path, lab: str) -> dict[int | None, Path]:
+    """Return the `class_folder` of each checkpoint that has one, by its stage, and of the whole."""
+    suffixes = [each.name.removeprefix(CHECKPOINT) for each in (out / lab).glob(f"{CHECKPOINT}*/")]
+    stages = sorted(int(suffix) for suffix in suffixes if suffix.isdecimal())
+    return {stage: class_folder(out, lab, stage) for stage in (*stages, None)}
+
+
 def write_all_marks(out: Path, course: Course) -> None:
     """Write a row for each student, with their score or else their status in each assignment."""
     names: dict[str, str] = {}
     columns: dict[str, dict[str, float | str]] = {}
     for assignment in course.assignments:
-        for mark in read_marks(out / assignment.name / GRADES_JSON):
-            names[mark.student] = mark.name or names.get(mark.student, "")
-            column = columns.setdefault(assignment.name, {})
-            column[mark.student] = mark.status if mark.score is None else mark.score
+        for stage, folder in class_folders(out, assignment.name).items():
+            title = assignment.name if stage is None else f"{assignment.name} stage {stage}"
+            for mark in read_marks(folder / GRADES_JSON):
+                names[mark.student] = mark.name or names.get(mark.student, "")
+                column = columns.setdefault(title, {})
+                column[mark.student] = mark.status if mark.score is None else mark.score
 
     rows: list[list[object]] = [["id", "name", *columns]]
     for student in sorted(names, key=lambda student: (names[student] or student).casefold()):

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import msgspec
 
+from labkit.authoring.exercise import PUBLIC_SECRET
 from labkit.authoring.parts import RUNS_VARIABLE
 from labkit.catalog import Assignment, UnitAssignment
 from labkit.course.files.versions import mark_version
@@ -30,7 +31,8 @@ from labkit.grade.results.files import make_writable_folder, write_file
 from labkit.grade.submissions.candidates import Notebook
 
 RESULTS = "results"  # the folder, within an assignment's
-STANDARD = "standard"  # the folder, within that, for the results of the standard runs alone
+# The folders, within that, for the results by which answers are compared, by their secret.
+COMPARISONS = {None: "standard", PUBLIC_SECRET: "further"}
 # These outcomes may be gone without a change in anything that is digested.
 RETRIED = (INFRASTRUCTURE, OUT_OF_TIME, LAB_ERROR)
 WAIT_SECONDS = 0.5  # Windows notices Ctrl-C only between two waits.
@@ -45,6 +47,10 @@ class ResultStore:
         secret: The secret from which its seeds are derived, or None for the standard runs alone.
         runs: The limit on each part's runs, if there is one.
         unsafe: Whether notebooks are graded without a sandbox.
+        stage: The last stage of a checkpoint, or None for the whole assignment.
+
+    Attributes:
+        has_further_runs: Whether the assignment has more runs than the standard ones.
     """
 
     def __init__(
@@ -55,9 +61,15 @@ class ResultStore:
         secret: str | None,
         runs: int | None,
         unsafe: bool,
+        stage: int | None = None,
     ):
-        self._folder = folder / RESULTS / STANDARD if secret is None else folder / RESULTS
-        self._with_other_secret = partial(ResultStore, folder, assignment, runs=runs, unsafe=unsafe)
+        self.stage = stage
+        self.has_further_runs = not isinstance(assignment, UnitAssignment)
+        self._folder = folder / RESULTS / COMPARISONS.get(secret, "")
+        self._with_other_secret = partial(
+            ResultStore, folder, assignment, runs=runs, unsafe=unsafe, stage=stage
+        )
+        self._verdicts: dict[Path, Grade] = {}
         self._lab = assignment.name
         self._secret = secret
         self._runs = runs
@@ -70,6 +82,7 @@ class ResultStore:
             "runs": runs,
             "adversary's runs": os.environ.get(RUNS_VARIABLE) or None,
             "unsafe": unsafe,
+            "stage": stage,
         }
         self._settings_digest = digest_of(settings)
 
@@ -77,6 +90,11 @@ class ResultStore:
     def standard(self) -> ResultStore:
         """The results of the standard runs alone, by which a student's answers are compared."""
         return self._with_other_secret(secret=None)
+
+    @cached_property
+    def further(self) -> ResultStore:
+        """The results of the runs of `submit`, by which equally good answers are compared."""
+        return self._with_other_secret(secret=PUBLIC_SECRET)
 
     def file_of(self, notebook: Notebook) -> Path:
         """Return the file for a notebook's result."""
@@ -91,31 +109,45 @@ class ResultStore:
         lost = GradingResult(Grade(status=INFRASTRUCTURE, message="its result is lost"))
         return read_result(self.file_of(notebook)) or lost
 
+    def verdict_of(self, notebook: Notebook) -> Grade:
+        """Return the verdict of `result_of`, which is read only once and must not be changed."""
+        file = self.file_of(notebook)
+        if file not in self._verdicts:
+            self._verdicts[file] = self.result_of(notebook).verdict
+        return self._verdicts[file]
+
     def is_graded(self, notebook: Notebook) -> bool:
         """Return whether a notebook has a result that need not be made again."""
-        return self.result_of(notebook).verdict.status not in RETRIED
+        return self.verdict_of(notebook).status not in RETRIED
 
     def grade(self, notebooks: Sequence[Notebook], pool: Pool) -> Iterator[Notebook]:
         """Grade notebooks, and yield each as soon as its result is in its file."""
         futures = {}
         for notebook in notebooks:
-            job = Job(lab=self._lab, notebook=notebook, secret=self._secret, runs=self._runs)
+            job = Job(self._lab, notebook, secret=self._secret, runs=self._runs, stage=self.stage)
             futures[pool.submit(job)] = notebook
         try:
             while futures:
                 for future in wait(futures, WAIT_SECONDS, FIRST_COMPLETED).done:
                     notebook = futures.pop(future)
                     write_file(self.file_of(notebook), msgspec.json.encode(future.result()))
+                    self._verdicts.pop(self.file_of(notebook), None)
                     yield notebook
         finally:
             for future in futures:
                 future.cancel()
 
-    def other_grades(self, notebook: Notebook) -> list[Grade]:
-        """Return a notebook's final grades under other settings, as before a lab was corrected."""
-        files = set(self._folder.glob(f"{digest_of(notebook)}-*.json")) - {self.file_of(notebook)}
-        results = filter(None, map(read_result, sorted(files)))
-        return [result.verdict for result in results if not result.verdict.provisional]
+    def scores_of(self, notebook: Notebook) -> set[float | None]:
+        """Return the scores that a notebook has had under any settings, except in a trial."""
+        results = filter(None, map(read_result, self._files_by_digest.get(digest_of(notebook), [])))
+        return {result.verdict.score for result in results if not result.verdict.provisional}
+
+    @cached_property
+    def _files_by_digest(self) -> dict[str, list[Path]]:
+        files: dict[str, list[Path]] = {}
+        for file in self._folder.rglob("*-*.json"):
+            files.setdefault(file.name.partition("-")[0], []).append(file)
+        return files
 
 
 def read_result(file: Path) -> GradingResult | None:

@@ -10,7 +10,7 @@ from labkit.grade.submissions.attempts import is_answer
 from labkit.grade.submissions.candidates import Candidate
 
 
-def answered_labs(candidates: Sequence[Candidate]) -> dict[str, set[str]]:
+def _answered_labs(candidates: Sequence[Candidate]) -> dict[str, set[str]]:
     """Return the assignments that each student has answered."""
     answered: dict[str, set[str]] = {}
     for candidate in candidates:
@@ -25,7 +25,7 @@ def _labs_by_student(candidates: Sequence[Candidate]) -> list[set[str]]:
     A whole folder has the starters of all labs, so those count only if none is answered.
     """
     named = defaultdict(set)
-    answered = answered_labs(candidates)
+    answered = _answered_labs(candidates)
     for candidate in candidates:
         if candidate.lab:
             named[candidate.upload.student].add(candidate.lab)

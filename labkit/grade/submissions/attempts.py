@@ -6,6 +6,7 @@ Which of them counts is decided by running them: see `labkit.grade.results.choic
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from enum import IntEnum
 from functools import partial
 from itertools import islice, product
 
@@ -17,6 +18,15 @@ from labkit.grade.submissions.candidates import Candidate, Notebook
 
 MAX_ANSWERS = 5  # Each costs about half as much as grading a student.
 MAX_LISTED_FILES = 5  # in a message
+
+
+class Work(IntEnum):
+    """How much of an answer an attempt has. It never replaces one that has more."""
+
+    NONE = 0  # such as a report, feedback, or another lab's answer
+    BLANK = 1  # the starter, other code, or a file that cannot be read
+    DRAFT = 2  # a task that has been changed, but still has all its gaps
+    ANSWER = 3
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -32,6 +42,11 @@ class Answer:
     notebook: Notebook
     written: dict[str, WrittenAnswer] = field(default_factory=dict)
 
+    @property
+    def texts(self) -> dict[str, str]:
+        """The written answers, whichever files they are from."""
+        return {name: each.text for name, each in self.written.items()}
+
 
 @dataclass(frozen=True, kw_only=True)
 class Attempt:
@@ -43,12 +58,19 @@ class Attempt:
         paths: The paths of the different programs, even if there are too many.
         refusal: Why a file that may hold a better answer has not been read, or "".
         damage: Why each further file that may have held an answer cannot be read.
+        answered_labs: All assignments that the student's files answer.
+        passed_over: Why a later attempt does not count, or "".
+        is_held: Whether that later attempt has an answer, which the staff may accept.
     """
 
     answers: list[Answer]
     paths: list[str]
+    work: Work
     refusal: str = ""
     damage: Sequence[str] = ()
+    answered_labs: Sequence[str] = ()
+    passed_over: str = ""
+    is_held: bool = False
 
     @property
     def first(self) -> Answer:
@@ -83,11 +105,17 @@ def attempt_of(files: Sequence[Candidate], lab: str, blank: BlankAssignment) -> 
 
     different_answers = _different(own_answers + last_kept, blank)
     contenders = [file for file in different_answers if not _kept_number(file)] or different_answers
+    work = Work.ANSWER
     if not (contenders or unread_files):  # Even with all of its gaps, a draft may earn points.
         drafts = [file for file in files if _is_draft(file, lab, blank)]
         contenders = _different(drafts, blank)
+        work = Work.DRAFT
     if not contenders:
-        contenders = [max(files, key=partial(_nearness_to_answer, lab=lab, blank=blank))]
+        nearest = max(files, key=partial(_nearness_to_answer, lab=lab, blank=blank))
+        contenders = [nearest]
+        has_code = nearest.may_hide_answer(lab) or not nearest.error_for(lab)
+        work = Work.BLANK if has_code else Work.NONE
+    answered_labs = sorted({file.lab for file in files if file.is_answer})
     paths = [file.path for file in contenders]
     others = [file for file in different_answers + unread_files if file.path not in paths]
     other_paths = [file.path for file in others[:MAX_LISTED_FILES]]
@@ -95,12 +123,14 @@ def attempt_of(files: Sequence[Candidate], lab: str, blank: BlankAssignment) -> 
     if len(contenders) > MAX_ANSWERS:
         answer = _as_answer(contenders[0], lab, other_paths, files)
         answer.submission.error = _too_many_answers(paths)
-        return Attempt(answers=[answer], paths=paths)
+        return Attempt(answers=[answer], paths=paths, work=work, answered_labs=answered_labs)
     refusals = (_why_unread(file) for file in others if file.is_refused)
     damage = [_why_unread(file) for file in others if file.error and not file.is_refused]
     return Attempt(
         answers=[_as_answer(file, lab, other_paths, files) for file in contenders],
         paths=paths,
+        work=work,
+        answered_labs=answered_labs,
         refusal=next(refusals, ""),
         damage=damage[:MAX_LISTED_FILES],
     )

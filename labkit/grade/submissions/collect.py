@@ -1,7 +1,7 @@
 """Collects what each student has handed in, from all arguments of `labkit grade`.
 
 `layouts` says whose a file is, `candidates` reads it, `assignments` finds the assignment, and
-`attempts` finds the answers among one student's files.
+`attempts` finds the answers among one student's files. `precedence` chooses among the arguments.
 """
 
 from collections import defaultdict
@@ -13,7 +13,7 @@ from pathlib import Path
 
 from labkit.catalog import Course
 from labkit.errors import LabkitError
-from labkit.grade.grades import Submission, digest_of
+from labkit.grade.grades import Submission
 from labkit.grade.submissions import assignments
 from labkit.grade.submissions.answers import BlankAssignment
 from labkit.grade.submissions.archives import files_in, on_disk
@@ -25,6 +25,7 @@ from labkit.grade.submissions.candidates import (
     refusing_on_failure,
 )
 from labkit.grade.submissions.layouts import Upload, file_stem, is_download, uploads_in
+from labkit.grade.submissions.precedence import prevailing
 from labkit.grade.submissions.roster import Roster
 
 
@@ -36,13 +37,11 @@ class Collection:
         lab: The assignment's name.
         attempts: What each student has in the last source with their work, by their id.
         unassigned: A sentence about each file that does not name exactly one student.
-        answered_labs: All assignments that each student's files answer, by the same ids.
     """
 
     lab: str
     attempts: dict[str, Attempt]
     unassigned: list[str]
-    answered_labs: dict[str, set[str]]
 
     @cached_property
     def submissions(self) -> dict[str, Submission]:
@@ -104,18 +103,12 @@ def collect(
             if author is not None or not is_download(source):
                 for answer in attempt.answers:
                     answer.submission.source = str(source)
-            if student in attempts:
-                _take_over(attempt, attempts[student])
-            attempts[student] = attempt
+            earlier = attempts.get(student)
+            attempts[student] = attempt if earlier is None else prevailing(attempt, earlier)
 
     assert lab is not None, "there is at least one source"
     assignments.check_lab_is_answered(all_candidates, lab, blank_of(lab))
-    return Collection(
-        lab=lab,
-        attempts=attempts,
-        unassigned=unassigned,
-        answered_labs=assignments.answered_labs(all_candidates),
-    )
+    return Collection(lab=lab, attempts=attempts, unassigned=unassigned)
 
 
 def _read(uploads: Sequence[Upload], reader: CandidateReader) -> list[Candidate]:
@@ -131,25 +124,6 @@ def _attempt_or_refusal(files: Sequence[Candidate], lab: str, blank: BlankAssign
     with refusing_on_failure(files):
         return attempt_of(files, lab, blank)
     return attempt_of(files, lab, blank)  # The files are now refused, so no code is analysed.
-
-
-def _take_over(attempt: Attempt, earlier_attempt: Attempt) -> None:
-    """Let an attempt replace the student's one from an earlier argument."""
-    notebooks = [answer.notebook for answer in attempt.answers]
-    lost = [each.submission for each in earlier_attempt.answers if each.notebook not in notebooks]
-    earlier = earlier_attempt.first.submission
-    old_digests = {digest_of(answer.notebook) for answer in earlier_attempt.answers}
-    replaced_digests = old_digests.union(earlier.replaced_digests) - set(map(digest_of, notebooks))
-    for answer in attempt.answers:
-        submission = answer.submission
-        submission.replaced_digests = sorted(replaced_digests)
-        if lost:
-            submission.replaced = earlier.source or " and ".join(each.file for each in lost)
-        # Even if an emailed notebook counts, the LMS attaches the feedback to the student's upload,
-        # and deducts points if that was late.
-        if not submission.feedback:
-            submission.feedback = earlier.feedback
-            submission.late = earlier.late
 
 
 # --- Whose the files are

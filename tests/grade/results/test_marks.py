@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from labkit.authoring.exercise import PUBLIC_SECRET
 from labkit.catalog import Course, use_course
 from labkit.grade.grades import STATUS_OF, UNSAFE, Grade, GradingResult, Job
 from labkit.grade.judging.workers import Pool, SandboxSettings
@@ -124,10 +125,10 @@ def test_a_different_mark_in_the_roster_is_never_in_the_upload() -> None:
     download(CLASS | {"di_LATE_4_14_x.ipynb": 1})
     said = grade()
     assert sheet() == {"Ann": "8"}
-    assert [*sheet("differing.csv").items()] == [("Di", "2"), ("Bo", "6"), ("Cy", "4")]
-    assert "Di (4): 0.00 in the roster, 2 from labkit (the LMS may have entered 0" in said
-    assert "Bo (2): 4.80 in the roster, 6 from labkit (late" in said
-    assert "Cy (3): EX in the roster, 4 from labkit (entered by hand" in said
+    assert sheet("differing.csv") == {"Bo": "6", "Cy": "4", "Di": "2"}
+    assert (
+        "Cy (3): EX in the roster, 4 from labkit (the EX is not labkit's own; 4 is for cy" in said
+    )
 
     export()
     grade()
@@ -139,11 +140,9 @@ def test_after_a_correction_labkits_own_marks_are_told_from_an_assistants() -> N
     export(ann=8, bo=5, cy=4)
     correct_the_lab()
     for said in (grade(), grade()):
-        assert (
-            "Cy (3): 4 in the roster, 6 from labkit (this notebook earned the roster's mark" in said
-        )
-        assert "Bo (2): 5 in the roster, 8 from labkit (late" in said
-    assert sheet() == {"Ann": "8"}
+        assert "(the 5 is not labkit's own; labkit gave 6 for the late bo_LATE_2_12_x.ipynb" in said
+        assert "; 8 is for the same answer)" in said
+        assert sheet() == {"Ann": "8", "Cy": "6"}
 
 
 def test_a_roster_in_another_encoding_is_refused_unless_that_is_named() -> None:
@@ -268,7 +267,11 @@ def test_the_best_answer_counts_and_alone_gets_the_secret_runs(scores, jobs: lis
     best = len(scores) - scores[::-1].index(3)  # Of equally good ones, the latest upload counts.
     said = " ".join(grade().split())
     assert sheet() == {"Ann": "6", "Bo": "2"}
-    assert [job.secret is None for job in jobs] == [True] * len(scores) + [False] * 2
+    tie_count = scores.count(3) if scores.count(3) > 1 else 0
+    secrets = [job.secret for job in jobs]
+    assert secrets[:-2] == [None] * len(scores) + [PUBLIC_SECRET] * tie_count
+    assert {None, PUBLIC_SECRET}.isdisjoint(secrets[-2:])
+    assert ("tie, and only the first" in table("review")[0]) == bool(tie_count)
     sentence = f"{len(scores)} different answers, ann_1_{best}_v{best}.ipynb counts."
     assert said.count(sentence) == 1 and sentence in table("review")[0]
     with zipfile.ZipFile("grades/echo/feedback.zip") as archive:
@@ -306,17 +309,18 @@ def test_an_oversized_file_may_be_better_than_any_but_full_marks(score, marks, m
     assert (refusal in said and "`FILE --student 1`" in table("review")[0]) == (not marks)
 
 
-def test_a_later_weeks_folder_is_refused_for_a_new_answer_beside_the_old_ones() -> None:
+def test_a_new_answer_beside_the_old_ones_does_not_count_in_a_later_weeks_folder() -> None:
     add_a_second_lab()
     files = {f"{who}/{score}.ipynb": answer(score) for who in ("ann", "bo") for score in (1, 2)}
     Path("in.zip").write_bytes(zipped(files))
     grade("in.zip --lab echo")
     files |= {f"{who}/again.ipynb": answer(0, lab="again") for who in ("ann", "bo")}
     Path("in.zip").write_bytes(zipped(files))
-    grade("in.zip --lab echo")
+    assert "keep their" not in grade("in.zip --lab echo")
     files |= {f"{who}/0.ipynb": answer(4) for who in ("ann", "bo")}
     Path("in.zip").write_bytes(zipped(files))
-    assert "also answer again" in grade("in.zip --lab echo", status=2)
+    assert "changed ann/0.ipynb does not count" in grade("in.zip --lab echo")
+    assert sheet() == {"Ann": "4", "Bo": "4"}
 
 
 def test_the_review_says_why_a_file_beside_the_answer_was_not_read() -> None:
@@ -435,16 +439,26 @@ def test_the_folders_of_a_later_week_do_not_change_the_marks_of_an_earlier_lab()
     grade("in.zip --lab echo")
     hand_in_folders(ann=(1,), bo=(1,), cy=(1,))  # Everybody has resubmitted.
     grade("in.zip --lab echo")
-    hand_in_folders(ann=(2, 0), bo=(1, 0), cy=(1, 0))  # Most answers are the same.
-    grade("in.zip --lab echo")
+    hand_in_folders(ann=(4, 0), bo=(3, 0), cy=(2,))
+    page = Path("grades/echo/feedback/1.html")
+    for _ in range(2):
+        assert "with their changes (2):\n    Ann (1)\n    Bo (2)\n" in grade("in.zip --lab echo")
+        assert table("score") == ["1", "1", "2", ""]
+        assert "beside an answer to again" in table("review")[0]
+        assert "earns 1 of 4" in page.read_text("utf-8")
 
-    hand_in_folders(ann=(4, 0), bo=(3, 0), cy=(1, 0))
-    reports = class_files()
-    grade("in.zip --lab echo --seeds 1")
-    assert "also answer again:\n  Ann (1)\n  Bo (2)\n" in grade("in.zip --lab echo", status=2)
-    assert class_files() == reports
-    grade("in.zip --lab echo --replace")
-    assert table("score") == ["4", "3", "1", ""]
+    correct_the_lab()
+    grade("in.zip --lab echo")
+    assert table("score") == ["2", "2", "3", ""]
+
+    with zipfile.ZipFile("in.zip") as archive:
+        Path("bo.ipynb").write_bytes(archive.read("bo/echo.ipynb"))
+    for arguments in ("in.zip bo.ipynb --student 2 --lab echo", "in.zip --lab echo"):
+        grade(arguments)
+        assert table("score") == ["2", "4", "3", ""]
+    for arguments in ("in.zip --lab echo --replace", "in.zip --lab echo"):
+        assert "keep their" not in grade(arguments)
+        assert table("score") == ["4", "4", "3", ""]
 
 
 def test_one_table_has_all_assignments_of_a_course_without_an_lms() -> None:
