@@ -7,7 +7,7 @@ from unittest.mock import patch
 
 import msgspec
 import nbformat
-from nbformat.v4 import new_code_cell, new_notebook
+from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
 from labkit.authoring.seeds import Seeds
 from labkit.catalog import current_course, use_course
@@ -97,13 +97,13 @@ def wrong(condition: str, answer: int = -9) -> str:
     )
 
 
-def course(folder: Path) -> None:
+def course(folder: Path, checks: str = CHECKS, text: str = "") -> None:
     """Write the course into `folder`, and make it the current one."""
     (folder / "course.toml").write_text('[[labs]]\nname = "echo"\n')
     lab = use_course(folder).lab("echo")
     for path in (lab.folder, lab.solved.parent):
         path.mkdir(parents=True)
-    (lab.folder / "checks.py").write_text(CHECKS)
+    (lab.folder / "checks.py").write_text(checks)
     cells = [
         new_code_cell(source.strip(), id=role, metadata={"labkit": {"role": role}})
         for role, source in (
@@ -111,6 +111,8 @@ def course(folder: Path) -> None:
             ("solution", f"# BEGIN SOLUTION{SOLUTION}# END SOLUTION"),
         )
     ]
+    if text:
+        cells.insert(0, new_markdown_cell(text, id="text"))
     nbformat.write(new_notebook(cells=cells), lab.solved)
     release(current_course())
 
@@ -120,8 +122,9 @@ def notebook(solution: str = SOLUTION, given: str = GIVEN, own: str = "") -> dic
     between them.
     """
     made: dict[str, Any] = json.loads(current_course().lab("echo").notebook.read_text())
+    sources = {"given": given.strip(), "solution": solution}
     for cell in made["cells"]:
-        cell["source"] = {"given": given.strip(), "solution": solution}[cell["id"]]
+        cell["source"] = sources.get(cell["id"], cell["source"])
     made["metadata"]["language_info"] = {"name": "python", "version": grader.PYTHON}
     made["cells"].insert(-1, {"cell_type": "code", "id": "own", "metadata": {}, "source": own})
     return made

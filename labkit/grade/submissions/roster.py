@@ -258,6 +258,8 @@ class Roster:
                 and canvas_number(header) not in taken
             ]
         matches = [header for header in matches if titles[header] == phrase] or matches
+        if wanted in titles:
+            matches = [wanted]
         if len(matches) == 1:
             self._require_canvas_maximum(matches[0])
             return matches[0]
