@@ -178,7 +178,7 @@ def _facts(old: str, new: OwnMark, own: Sequence[OwnMark]) -> str:
     others = [each for each in own if not _are_equal(each.value, new.value)]
     earlier = shown or (others[-1] if others else None)
 
-    facts = [] if shown else [f"the {old} is not labkit's own"]
+    facts = [] if shown else [f"labkit's record does not show the {old} as its own"]
     if earlier is not None:
         facts.append(f"labkit gave {earlier.value} for {_file_of(earlier)}")
     if earlier is None:

@@ -34,7 +34,7 @@ class Answer:
     """A file that may count for a student.
 
     Attributes:
-        notebook: Its notebook, without outputs and text.
+        notebook: The file's notebook, without outputs and text.
         written: By each question's name, this file's answer, or else that of another file.
     """
 

@@ -126,9 +126,7 @@ def test_a_different_mark_in_the_roster_is_never_in_the_upload() -> None:
     said = grade()
     assert sheet() == {"Ann": "8"}
     assert sheet("differing.csv") == {"Bo": "6", "Cy": "4", "Di": "2"}
-    assert (
-        "Cy (3): EX in the roster, 4 from labkit (the EX is not labkit's own; 4 is for cy" in said
-    )
+    assert "Cy (3): EX in the roster, 4 from labkit (labkit's record does not show the EX" in said
 
     export()
     grade()
@@ -140,7 +138,7 @@ def test_after_a_correction_labkits_own_marks_are_told_from_an_assistants() -> N
     export(ann=8, bo=5, cy=4)
     correct_the_lab()
     for said in (grade(), grade()):
-        assert "(the 5 is not labkit's own; labkit gave 6 for the late bo_LATE_2_12_x.ipynb" in said
+        assert "5 as its own; labkit gave 6 for the late bo_LATE_2_12_x.ipynb" in said
         assert "; 8 is for the same answer)" in said
         assert sheet() == {"Ann": "8", "Cy": "6"}
 

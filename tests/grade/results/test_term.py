@@ -71,7 +71,7 @@ def test_an_assistant_may_go_back_to_a_mark_that_labkit_once_gave() -> None:
         grade()
     export(ann=2)
     download({"ann_1_11_x.ipynb": 4})
-    assert "the 2 is not labkit's own; labkit gave 4" in grade()
+    assert "does not show the 2 as its own; labkit gave 4" in grade()
     assert not (FOLDER / "upload.csv").exists()
 
 
