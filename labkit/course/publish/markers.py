@@ -11,14 +11,16 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
-from labkit.catalog import Lab, Unit, cells
+from labkit.catalog import Lab, Unit, cells, written
 from labkit.course.files.generated import refuse
+from labkit.course.publish import model_answers
 from labkit.course.publish.walkthrough import ANSWER, HINT
 from labkit.engine.data.shortening import shorten
 
 _MARK_CODE = f"Put the answer in a code cell, between the lines `{cells.BEGIN}` and `{cells.END}`."
 _MOVE_TESTS = "Move tests into a lab's checks.py or a unit's steps.py, which students can read."
 _MOVE_TEXT = "Move what students must not see into another file in solutions/."
+_MARK_TEXT = f"If it answers a written question, begin its cell with `{written.mark('NAME')}`."
 
 # Each notation has a pattern for one line, and the advice to its author. Words that also occur in
 # ordinary comments and headings count only in capitals, as those tools' manuals write them.
@@ -55,8 +57,10 @@ _INLINE_CODE = re.compile(r"(?<!`)`[^`\n]+`")
 def refuse_ignored_markers(owner: Unit | Lab, solved: Any) -> None:
     """Raise `CourseError` with each marker in a solved notebook that would have no effect."""
     is_lab = isinstance(owner, Lab)
-    problems = []
+    problems = list(model_answers.name_problems(solved)) if is_lab else []
     for cell in solved.cells:
+        if is_lab and model_answers.model_name(cell):
+            continue  # Students get nothing of this cell.
         cell_problems = [*_metadata_problems(cell, is_lab), *_source_problems(cell, is_lab)]
         problems += [f"cell {cell.id!r}, {problem}" for problem in cell_problems]
     if solved.metadata.get("otter", {}).get("tests"):
@@ -70,6 +74,8 @@ def secret_marker(content: bytes) -> str:
         source = cells.source_of(cell)
         if _is_declared_solution(cell) and not _STUB.search(source):
             return "a cell's metadata"
+        if (name := written.name_in_first_line(source)) and written.own_text(source):
+            return f"`{written.mark(name)}`"
         for line in map(str.strip, source.splitlines()):
             if _is_secret_marker(line):
                 return f"`{shorten(line, _MAX_QUOTED_LENGTH)}`"
@@ -112,10 +118,14 @@ def _metadata_problems(cell: Any, is_lab: bool) -> Iterator[str]:
         yield f"metadata: there is no role {role!r}. Use one of: {', '.join(cells.ROLES)}."
     if role != "check" and cell.metadata.get("nbgrader", {}).get("points"):
         yield f"metadata: labkit does not award nbgrader's `points`, so remove them. {_MOVE_TESTS}"
+    if advice := model_answers.metadata_advice(cell):
+        yield f"metadata: {advice}"
 
     is_replaced_whole = is_lab and cells.solved_role(cell) == "solution"
     if _is_declared_solution(cell) and not (is_replaced_whole or cells.has_solution(cell.source)):
         advice = _MARK_CODE if cell.cell_type == "code" else _MOVE_TEXT
+        if is_lab and cell.cell_type == "markdown":
+            advice += f" {_MARK_TEXT}"
         yield f"metadata: the cell is marked as a solution, but labkit would keep it. {advice}"
 
 
@@ -132,7 +142,8 @@ def _source_problems(cell: Any, is_lab: bool) -> Iterator[str]:
             continue
 
         unquoted_line = _without_mentions(line) if is_text else line
-        if advice := _advice(unquoted_line, is_lab):
+        advice = model_answers.line_advice(unquoted_line, is_lab=is_lab, is_text=is_text)
+        if advice := advice or _advice(unquoted_line, is_lab):
             yield f"line {number}: labkit would hide nothing for `{line}`. {advice}"
 
 
@@ -140,12 +151,14 @@ def _advice(line: str, is_lab: bool) -> str:
     """Return what to write in place of a line's marker, or "" if the line has none."""
     if _ANSWER_OR_HINT.search(line):
         if is_lab:
-            return f"Only a unit has such cells. Fold a hint into <details>. {_MOVE_TEXT}"
+            return (
+                f"Only a unit has such cells. Fold a hint into <details>. {_MOVE_TEXT} {_MARK_TEXT}"
+            )
         return f"Write exactly `{ANSWER}` or `{HINT}` as the first line of a Markdown cell."
     if is_lab and re.match(r"""predict\(($|["'])""", line):
         return "Only a unit hides the answer to a prediction, so move it into one."
     if is_lab and re.match(_WRITTEN_SOLUTION, line):
-        return _MOVE_TEXT
+        return f"{_MOVE_TEXT} {_MARK_TEXT}"
     if line.startswith(cells.BUG):
         return f"Move it below `{cells.BEGIN}`, or reword it if it is an ordinary comment."
     return next((advice for pattern, advice in _NOTATIONS.items() if re.search(pattern, line)), "")

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from labkit.authoring import Exercise
 from labkit.authoring.labs import load
-from labkit.catalog import Course, Lab, Unit, cells
+from labkit.catalog import Course, Lab, Unit, cells, written
 from labkit.catalog.course import SOLUTIONS
 from labkit.catalog.schedule import format_hours
 from labkit.course.files.dependencies import direct_prerequisites
@@ -224,7 +224,9 @@ def _address(target: Path, folder: Path) -> str:
 
 
 def _title(solved: Path) -> str:
-    title = cells.title(cells.texts(solved, "markdown"), default=solved.stem)
+    texts = cells.texts(solved, "markdown")
+    public_texts = [text for text in texts if not written.name_in_first_line(text)]
+    title = cells.title(public_texts, default=solved.stem)
     return title.replace("[", "&#91;").replace("]", "&#93;")  # A bracket would end a link's label.
 
 

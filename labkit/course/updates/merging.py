@@ -11,6 +11,7 @@ from difflib import unified_diff
 from itertools import count
 from typing import NamedTuple
 
+from labkit.catalog import written
 from labkit.catalog.cells import COMMENT, is_diagram, role
 from labkit.course.updates.lines import merge_code, merge_lines, uses_removed_name
 from labkit.course.updates.notebooks import Cell, Notebook, align, defined_names, is_task, text_of
@@ -124,7 +125,7 @@ class _Merger:
         kept = students | {"id": courses.get("id"), "metadata": _merge_metadata(students, courses)}
         if isinstance(courses.get("attachments"), dict) and students["cell_type"] != "code":
             kept["attachments"] = _merge_images(original, students, courses)
-        if is_course_unchanged or text_of(students) == text_of(courses):
+        if is_course_unchanged or text_of(students) == text_of(courses) or written.name_of(courses):
             return [kept]
 
         # A starter that replaces a stub is a program of its own. Its lines would not fit the
@@ -232,6 +233,8 @@ def _quoted_diff(original: Cell, courses: Cell) -> str:
 
 def _without_id(cell: Cell) -> Cell:
     """Drop the id of a student's own cell: a pasted cell may have that of a course's cell."""
+    if name := written.name_of(cell):  # The id may be all that still names its question.
+        cell = cell | {"metadata": _merge_metadata(cell, written.blank_cell(name))}
     return cell | {"id": None}
 
 

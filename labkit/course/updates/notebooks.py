@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from labkit.catalog import cells
+from labkit.catalog import cells, written
 
 Notebook = dict[str, Any]
 Cell = dict[str, Any]
@@ -71,14 +71,23 @@ def align(originals: Sequence[Cell], versions: Sequence[Cell]) -> dict[int, int]
     The strongest evidence is used first. Among several candidates the most similar one wins.
     """
     alignment: dict[int, int] = {}
-    for are_related in (_have_same_id, _have_same_text, _define_same_name, _are_similar):
+    # The blank cells of written questions all look alike, so only their names connect them.
+    old_names = [written.name_of(cell) for cell in originals]
+    new_names = [written.name_of(cell) for cell in versions]
+    for are_related in (
+        _have_same_id,
+        _have_same_text,
+        _are_written_answers,
+        _define_same_name,
+        _are_similar,
+    ):
         free_originals = set(range(len(originals))) - set(alignment)
         free_versions = set(range(len(versions))) - set(alignment.values())
         candidates = [
             (-_similarity(originals[old], versions[new]), old, new)
             for old in free_originals
             for new in free_versions
-            if are_related(originals[old], versions[new])
+            if old_names[old] == new_names[new] and are_related(originals[old], versions[new])
         ]
         for _, old, new in sorted(candidates):
             if old not in alignment and new not in alignment.values():
@@ -95,6 +104,10 @@ def _have_same_id(first: Cell, second: Cell) -> bool:
 
 def _have_same_text(first: Cell, second: Cell) -> bool:
     return text_of(first) == text_of(second)
+
+
+def _are_written_answers(first: Cell, second: Cell) -> bool:
+    return bool(written.name_of(first) and written.name_of(second))
 
 
 def _define_same_name(first: Cell, second: Cell) -> bool:
