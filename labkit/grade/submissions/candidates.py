@@ -5,6 +5,7 @@ import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import cache, partial
 from typing import IO, Any
 
 from labkit.catalog import Course, CourseError, Unit, cells
@@ -14,6 +15,8 @@ from labkit.course.program import source_file
 from labkit.course.program.assembly import lab_of, python_of, read_notebook
 from labkit.course.program.definitions import Cell
 from labkit.course.program.unit_outline import UnitRecognizer, unit_of_cell
+from labkit.course.program.written_answers import Questionnaire, is_answer_cell
+from labkit.course.program.written_comments import separate
 from labkit.errors import LabkitError
 from labkit.grade.submissions import limits
 from labkit.grade.submissions.archives import File, UnreadableFile, members
@@ -101,6 +104,7 @@ class CandidateReader:
     def __init__(self, course: Course):
         self._labs = [assignment.name for assignment in course.assignments]
         self._recognizer = UnitRecognizer(course)
+        self._questionnaire_of = cache(partial(_questionnaire_of, course))
         # A student's folder has the course's code too, in which a class may have a task's name.
         self._course_files = {
             path.parts[-2:]
@@ -182,6 +186,7 @@ class CandidateReader:
         if content == Content.PYTHON:
             allowance.take(limits.STUDENT_CODE, len(data))
             _read_source_file(candidate, data, is_named_so=claimed_content(file) != Content.OTHER)
+            self._separate_text(candidate, file, candidate.notebook)
             return
 
         notebook = read_notebook(data)
@@ -196,6 +201,24 @@ class CandidateReader:
             candidate.error = FEEDBACK_ERROR
         elif unit := self._recognizer.unit_of(notebook):
             _label_as_unit(candidate, unit)
+        self._separate_text(candidate, file, notebook)
+
+    def _separate_text(self, candidate: Candidate, file: File, notebook: Notebook) -> None:
+        """Read a file's written answers, and take those that are comments out of its code."""
+        if candidate.error or candidate.unit:
+            return
+        questionnaire = self._questionnaire_of(candidate.lab or file_stem(file.path.name))
+        candidate.written = questionnaire.answers_in(notebook)
+        if questionnaire.questions or candidate.is_source_file:
+            for cell in candidate.notebook["cells"]:
+                cell["source"] = separate(cell["source"], questionnaire.questions).code
+
+
+def _questionnaire_of(course: Course, name: str) -> Questionnaire:
+    for lab in course.labs:
+        if lab.name == name:
+            return Questionnaire([lab.solved, lab.notebook])
+    return Questionnaire()
 
 
 def _copy(file: File, target: IO[bytes]) -> None:
@@ -243,7 +266,7 @@ def _without_outputs(notebook: Notebook) -> Notebook:
     kept_cells = []
     for cell in notebook["cells"]:
         role = cells.role(cell)
-        is_code = cell.get("cell_type") == "code"
+        is_code = cell.get("cell_type") == "code" and not is_answer_cell(cell)
         kept_cell: dict[str, Any] = {
             "cell_type": "code" if is_code else "markdown",
             "metadata": {"labkit": {"role": role}},
