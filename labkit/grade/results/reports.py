@@ -19,6 +19,7 @@ from labkit.grade.results.marks import FEEDBACK, Mark, compare_programs
 from labkit.grade.results.overview import overview_page
 from labkit.grade.results.store import RESULTS
 from labkit.grade.results.upload import Sheets
+from labkit.grade.results.written import write_written_page
 from labkit.grade.submissions.sheets import write_sheet
 
 GRADES_JSON = "grades.json"
@@ -109,6 +110,7 @@ def write_reports(
     review = pages.review_page(course, lab, marks, similar, unassigned=unassigned, sheets=sheets)
     write_file(folder / REVIEW, review)
     write_file(folder / OVERVIEW, overview_page(course, lab, marks))
+    write_written_page(folder, course, lab, marks)
     rows = [_json_row(mark) for mark in marks]
     write_file(folder / GRADES_CSV, _grades_sheet(course, marks, rows))
     document = {"format": "labkit-grades", "version": GRADES_VERSION, "grades": rows}
