@@ -48,7 +48,7 @@ def saved_answer(lab: Lab, names: Sequence[str]) -> SavedAnswer:
     The lab's notebook may have been renamed, moved or copied, and there may be source files. Of
     several that contain work on these classes, the one that was saved last is used.
     """
-    answers = [_answer_in(file, lab, names) for file in _saved_files(lab) or [lab.notebook]]
+    answers = [_answer_in(file, lab, names) for file in saved_files(lab) or [lab.notebook]]
     with_work = [answer for answer in answers if answer.program.own]
     if len(with_work) > 1:
         return replace(with_work[0], origin=f"{with_work[0].origin} (the copy that you saved last)")
@@ -57,7 +57,7 @@ def saved_answer(lab: Lab, names: Sequence[str]) -> SavedAnswer:
 
 def saved_work(lab: Lab, names: Sequence[str]) -> tuple[Path, Program] | None:
     """Return the last saved file with any work on a lab, however unfinished, and its program."""
-    for file in _saved_files(lab):
+    for file in saved_files(lab):
         with suppress(OSError, CourseError):
             program = saved_program(lab, names, read_saved(file, lab))
             if program.compile_errors or not Starter.of(lab).is_all_of(program.own_without_tests):
@@ -72,7 +72,7 @@ def read_saved(file: Path, lab: Lab) -> dict[str, Any]:
     return read_notebook(file.read_bytes())
 
 
-def _saved_files(lab: Lab) -> list[Path]:
+def saved_files(lab: Lab) -> list[Path]:
     """Return the learner's notebooks and source files of a lab, the last saved first."""
     is_solved_notebook = not progress.is_kept()
     if is_solved_notebook and lab.solved.is_file():  # One solved notebook builds on another.
