@@ -12,7 +12,8 @@ from labkit.catalog import cells
 
 PLACEHOLDER = "Write your answer here."
 MAX_NAME_LENGTH = 40  # A cell's id has at most 64 characters.
-NAME = rf"[A-Za-z0-9][A-Za-z0-9_-]{{0,{MAX_NAME_LENGTH - 1}}}"
+# It begins with a letter, so that a comment such as "# Written: 2027-01-09" names no question.
+NAME = rf"[A-Za-z][A-Za-z0-9_-]{{0,{MAX_NAME_LENGTH - 1}}}"
 MARK = re.compile(rf"<!-- *written[ :]+({NAME}) *-->", re.IGNORECASE)
 _MARK_ON_ITS_LINE = re.compile(rf"^[ \t]*{MARK.pattern}", re.IGNORECASE | re.MULTILINE)
 _PLACEHOLDER = re.compile(rf"\*?{re.escape(PLACEHOLDER)}\*?")

@@ -15,6 +15,7 @@ from labkit.catalog import CourseError, cells
 from labkit.course.program.assembly import read_notebook
 from labkit.course.program.definitions import Cell, FunctionOrClass
 from labkit.course.program.kernel import answer_cells, executed_cells
+from labkit.course.program.written_answers import is_answer_cell
 from labkit.run_times import cell_ids, run_times
 
 
@@ -53,6 +54,7 @@ def saved_cells(file: Path) -> dict[str, Cell]:
         str(cell.get("id", f"cell {index}")): Cell.parse("", cells.source_of(cell))
         for index, cell in enumerate(read_notebook(file.read_bytes())["cells"])
         if cell.get("cell_type") == "code" or cells.role(cell) == "solution"
+        if not is_answer_cell(cell)
     }
 
 

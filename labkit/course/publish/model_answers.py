@@ -12,7 +12,7 @@ _HOW_TO_MARK = (
 )
 # What an author may have meant as a mark. A remark such as "<!-- written in May -->" is none.
 _ATTEMPTED_MARK = re.compile(
-    rf"<!--+\s*written([ _-]*(answer|question))?\s*(:|=|({written.NAME})?\s*(--+>|$))"
+    r"<!--+\s*written([ _-]*(answer|question))?\s*(:|=|[\w-]*\s*(--+>|$))"
     rf"|^#+\s*written\s*:\s*{written.NAME}$",
     re.IGNORECASE,
 )
@@ -71,5 +71,5 @@ def line_advice(line: str, *, is_lab: bool, is_text: bool) -> str:
         return _HOW_TO_MARK
     return (
         f"A written question needs a name of up to {written.MAX_NAME_LENGTH} ASCII letters, digits "
-        f"and hyphens, as in `{written.mark('why-majority')}`."
+        f"and hyphens that begins with a letter, as in `{written.mark('why-majority')}`."
     )

@@ -5,6 +5,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from labkit.catalog import Course, CourseError, Lab, cells, written
+from labkit.course.notebook.briefing import plain
 from labkit.course.program.written_answers import Questionnaire
 from labkit.grade.results import pages
 from labkit.grade.results.files import remove_file, write_file
@@ -33,7 +34,7 @@ def written_page(course: Course, lab: str, marks: Sequence[Mark]) -> str:
         "written.html.j2",
         title=course.title,
         lab=lab,
-        questions=questions,
+        questions={name: plain(question) for name, question in questions.items()},
         models=_model_answers(assignment),
         marks=marks,
         strays=[(mark, name) for mark in marks for name in mark.written if name not in questions],

@@ -114,6 +114,7 @@ def test_the_task_of_a_stage_has_no_placeholder() -> None:
         ([text("<!-- written -->\n42")], "needs a name"),
         ([text("<!-- written: -->\n42")], "needs a name"),
         ([text("<!-- written: why not? -->\n42")], "needs a name"),
+        ([text("<!-- written: 1 -->\n42")], "begins with a letter"),
         ([text(f"<!-- written: {'a' * 41} -->\n42")], "up to 40"),
         ([text("<!-- written answer: why -->\n42")], "written: why-majority"),
         ([text(f"Why?\n{MARK}\n42")], "a Markdown cell of its own"),
@@ -136,7 +137,7 @@ def test_a_unit_has_no_written_questions_but_remarks_are_allowed() -> None:
         refuse_ignored_markers(COURSE.units[0], notebook_of(text(f"{MARK}\n42")))
     remarks = notebook_of(
         text(f"<!-- written in May -->\nKeep the line `{MARK}`.\n## Written questions"),
-        code("# written: once for each term\nwritten: int = 0"),
+        code("# Written: 2027-01-09\n# written: once for each term\nwritten: int = 0"),
     )
     for owner in (COURSE.labs[0], COURSE.units[0]):
         refuse_ignored_markers(owner, remarks)

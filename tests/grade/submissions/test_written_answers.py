@@ -134,6 +134,7 @@ COMMENTS = {
     f"# {MARK}\n# \n# One.\n\n# ## System model": "One.",
     "def broken(:\n  'x\n# written: why-disk\n# One.": "One.",
     'x = """\n# written: why-disk\n# No.\n"""': "",
+    "# Written: 2027-01-09\n# Author: Ann": "",
     "# written: by both of us\n# in May": "",
 }
 
