@@ -8,6 +8,7 @@ import warnings
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -44,7 +45,7 @@ class Questionnaire:
             self._add(version)
 
     def _add(self, version: Sequence[Any]) -> None:
-        for cell, following in zip(version, [*version[1:], {}], strict=False):
+        for cell, following in _with_following(version):
             if written.name_of(cell):
                 continue
             name = written.name_of(following)
@@ -87,7 +88,7 @@ class Questionnaire:
         An answer goes on in the cells of text that the student has added below the question.
         """
         name = ""
-        for cell, following in zip(all_cells, [*all_cells[1:], {}], strict=False):
+        for cell, following in _with_following(all_cells):
             text = _text_of(cell)
             if not text:
                 continue
@@ -142,6 +143,11 @@ def _has_effect(statement: ast.stmt) -> bool:
         case ast.Expr() | ast.AnnAssign(value=None):  # such as "No" and "Answer: two"
             return any(isinstance(node, ast.Call | ast.NamedExpr) for node in ast.walk(statement))
     return True
+
+
+def _with_following(all_cells: Sequence[Any]) -> Iterator[tuple[Any, Any]]:
+    """Pair each cell with the next, and the last with an empty one."""
+    return pairwise([*all_cells, {}])
 
 
 def _text_of(cell: Any) -> str:

@@ -49,7 +49,7 @@ class Candidate:
         may_hide_code: Whether it is a notebook, a source file or a zip that could not be read.
         is_refused: Whether it could be read after a person has converted or extracted it.
         is_answer: Whether it has the student's own work for `lab`.
-        written: Its answers to written questions, by their names. No answer is empty.
+        written: The answers to written questions, by their names. No answer is empty.
     """
 
     upload: Upload
