@@ -17,6 +17,7 @@ from labkit.grade.results.marks import FEEDBACK
 from labkit.grade.results.record import RECORD, Column, Record, read_record
 from labkit.grade.results.reports import RecordedMark
 from labkit.grade.results.store import ResultStore
+from labkit.grade.results.written import WRITTEN
 from labkit.grade.submissions.attempts import Attempt, Work
 from labkit.grade.submissions.collect import Collection
 from labkit.grade.submissions.roster import Roster
@@ -29,6 +30,7 @@ REPORTS = (
     reports.GRADES_CSV,
     reports.REVIEW,
     reports.OVERVIEW,
+    WRITTEN,
     reports.FEEDBACK_ZIP,
     upload.UPLOAD,
     upload.DIFFERING,
