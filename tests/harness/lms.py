@@ -82,10 +82,14 @@ class MoodleGrade:
 
 @dataclass(kw_only=True)
 class MoodleAssignment:
-    """An assignment, with the titles that Moodle looks for in the teacher's language."""
+    """An assignment, with the titles that Moodle looks for in the teacher's language.
+
+    `groups` has the participants by their group's id, if groups hand in, since Moodle 4.1.
+    """
 
     maximum: float
     grades: dict[int, MoodleGrade]
+    groups: dict[int, list[int]] | None = None
     participant: str = "Participant "
     id_title: str = "Identifier"
     mark_title: str = "Grade"
@@ -113,10 +117,11 @@ class MoodleAssignment:
         """Import feedback files, which creates the record of a participant who has none."""
         for path, content in _members(archive).items():
             folder, name = path.split("/")
-            _, participant, *plugin = folder.split("_")
+            _, number, *plugin = folder.split("_")
             assert plugin[:2] == ["assignsubmission", "file"] and name[0] not in ".~"
-            grade = self.grades.setdefault(int(participant), MoodleGrade(modified=NOW))
-            grade.files[name] = content
+            for participant in self.groups[int(number)] if self.groups else [int(number)]:
+                grade = self.grades.setdefault(participant, MoodleGrade(modified=NOW))
+                grade.files[name] = content
 
 
 def _english_date(text: str) -> datetime:

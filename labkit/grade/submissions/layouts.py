@@ -7,21 +7,24 @@
 | nbgrader | `STUDENT/ASSIGNMENT/ORIGINAL`, beside `timestamp.txt` |
 | plain | `STUDENT.ipynb` or `STUDENT/.../ORIGINAL` |
 
+`moodle_folders` knows the names of Moodle's groups.
 Every other layout needs a roster, whose students `directory` looks for in the paths.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 
 from labkit.errors import LabkitError
 from labkit.grade.submissions.archives import File, UnreadableFile, files_in, on_disk
 from labkit.grade.submissions.contents import Content, claimed_content, content_of
 from labkit.grade.submissions.directory import Directory, Labels
+from labkit.grade.submissions.moodle_folders import Folder, authors_of
 from labkit.grade.submissions.names import spellings, words
-from labkit.grade.submissions.roster import Roster, numbered
+from labkit.grade.submissions.returned import FEEDBACK_SUFFIXES
+from labkit.grade.submissions.roster import Roster, Student, numbered
 
 CANVAS_PATTERN = (
     r"(?P<prefix>(?:(?P<anonymous_late>LATE_)?anon_(?P<anonymous>\w+?)|(?P<name>{name})_(?P<late>LATE_)?(?P<id>\d+))_"
@@ -31,7 +34,7 @@ CANVAS_FILE_NAME = re.compile(CANVAS_PATTERN.format(name=".*?"))
 # Without Canvas's roster, a number this short ends a group's name, if two longer ones follow.
 MAX_GROUP_DIGITS = 2
 MOODLE_FILE_NAME = re.compile(
-    r"(?P<prefix>(?P<name>.*)_(?P<id>\d+)_assignsubmission_)[a-z]+(?P<end>_?)(?P<original>.*)"
+    r"(?P<name>.*?)(?:_(?P<id>\d+))?_assignsubmission_[a-z]+(?P<end>_?)(?P<original>.*)"
 )
 # A name with a date was made by some LMS, and is more than a student's id.
 DATE = re.compile(r"(?<!\d)20\d\d[-_.][01]\d[-_.][0-3]\d(?!\d)|[a-z] (\d\d?, )?20\d\d,? \d")
@@ -54,7 +57,7 @@ class Upload:
         name: The author's name, if it is known.
         problem: Why the author is unknown.
         layout: "canvas", "moodle", "nbgrader" or "plain".
-        lms_id: Canvas's user id or Moodle's participant number.
+        lms_id: Canvas's user id, or Moodle's number of a participant or a group.
         is_anonymous: Whether `lms_id` is a code of Canvas's anonymous grading instead.
         assignment: nbgrader's folder for the assignment.
         order: A sort key, which is higher for a later upload.
@@ -92,6 +95,8 @@ def file_stem(name: str) -> str:
 def uploads_in(source: Path, labs: Sequence[str], roster: Roster | None) -> list[Upload]:
     """List the files of a download with their students, and leave out what the LMS has added.
 
+    The file of a Moodle group is listed once for each member.
+
     Args:
         source: A zip, a folder or one student's file.
         labs: The names of the course's assignments.
@@ -110,11 +115,12 @@ def uploads_in(source: Path, labs: Sequence[str], roster: Roster | None) -> list
     if roster is not None:  # It gives a row to a student whose folder is empty.
         files = [file for file in files if not file.is_placeholder]
     uploads = _read_paths(files, labs, roster)
+    _share_canvas_feedback_names(uploads)
     if roster is None:
         _check_students_are_ids(source, uploads)
         _number_namesakes(uploads)
     else:
-        _find_on_roster(source, uploads, roster, labs)
+        uploads = _find_on_roster(source, uploads, roster, labs)
     return [upload for upload in uploads if upload.student or not _is_listing(upload.file)]
 
 
@@ -247,23 +253,38 @@ def _from_canvas(file: File, match: re.Match[str]) -> Upload:
 def _canvas_feedback_name(match: re.Match[str]) -> str:
     """Return the name for the feedback on an upload. It has the upload's suffix.
 
+    It is "" if the feedback would not open under that suffix, as with a PDF.
     Canvas takes the first two numbers between underscores for the ids of the user and the file, so
     a number in the name of a group, as in "team_2", has to go.
     """
+    suffix = PurePosixPath(match["original"]).suffix
+    if suffix.lower() not in FEEDBACK_SUFFIXES:
+        return ""
     name = match["name"] or ""
     ids = match["prefix"].removeprefix(name)
     name = "_".join(field for field in name.split("_") if not field.isdecimal())
-    return f"{name}{ids}feedback{PurePosixPath(match['original']).suffix}"
+    return f"{name}{ids}feedback{suffix}"
+
+
+def _share_canvas_feedback_names(uploads: Sequence[Upload]) -> None:
+    """Let an upload that can carry no feedback use its student's latest one that can."""
+    canvas_uploads = [each for each in uploads if each.layout == "canvas" and not each.problem]
+    canvas_uploads.sort(key=lambda upload: upload.order)
+    names = {upload.lms_id: upload.feedback for upload in canvas_uploads if upload.feedback}
+    for upload in canvas_uploads:
+        upload.feedback = upload.feedback or names.get(upload.lms_id, "")
 
 
 def _from_moodle(file: File, match: re.Match[str]) -> Upload:
+    folder = Folder(match["name"], match["id"] or "")
+    feedback = f"{folder.name}_{folder.number}_assignsubmission_file{match['end']}/feedback.html"
     return Upload(
         file=file,
-        student=match["name"],
-        name=match["name"],
+        student=folder.name,
+        name=folder.name,
         layout="moodle",
-        lms_id=match["id"],
-        feedback=f"{match['prefix']}file{match['end']}/feedback.html",
+        lms_id=folder.number,
+        feedback=feedback if folder.number else "",  # Moodle takes none for its default group.
     )
 
 
@@ -331,8 +352,8 @@ def _number_namesakes(uploads: list[Upload]) -> None:
 
 def _find_on_roster(
     source: Path, uploads: list[Upload], roster: Roster, labs: Sequence[str]
-) -> None:
-    """Give each upload its student's id and name on the roster, or else a problem."""
+) -> list[Upload]:
+    """Return each upload with its student's id and name on the roster, or else with a problem."""
     if sum(upload.is_anonymous for upload in uploads) > len(uploads) / 2:
         raise LabkitError(
             f"{source} was downloaded with anonymous grading, and no export has the codes in its "
@@ -340,31 +361,45 @@ def _find_on_roster(
         )
 
     matches = Directory(roster, labs).match([_labels(upload) for upload in uploads])
+    moodle_uploads = []
+    other_uploads = []
     for upload, named_ids in zip(uploads, matches, strict=True):
-        has_rosters_numbers = upload.layout == roster.kind != "plain"
-        ids = _ids_by_number(upload, roster) if has_rosters_numbers else sorted(named_ids)
-        if upload.problem:
-            upload.student = ""
-        elif len(ids) == 1:
-            student = roster.by_id[ids[0]]
-            upload.student = student.id
-            upload.name = student.name
-            upload.late = upload.late or student.late
+        if upload.layout == roster.kind == "moodle":
+            moodle_uploads.append(upload)
+            continue
+        students = [roster.by_id[id] for id in sorted(named_ids)]
+        if upload.layout == roster.kind == "canvas":
+            students = list(filter(None, [roster.by_lms_id.get(upload.lms_id)]))
+        if len(students) == 1 and not upload.problem:
+            other_uploads.append(_by_student(upload, students[0]))
         else:
-            upload.student = ""
-            upload.problem = (
-                f"may be by {' or '.join(ids)}" if ids else "names nobody on the roster"
+            ids = " or ".join(student.id for student in students)
+            other_uploads.append(_by_nobody(upload, f"may be by {ids}" if ids else ""))
+    return [*_find_in_worksheet(moodle_uploads, roster), *other_uploads]
+
+
+def _find_in_worksheet(uploads: Sequence[Upload], roster: Roster) -> Iterator[Upload]:
+    if not uploads:
+        return
+    authors_by_folder = authors_of({Folder(each.name, each.lms_id) for each in uploads}, roster)
+    for upload in uploads:
+        authors = authors_by_folder[Folder(upload.name, upload.lms_id)]
+        if not authors.students:
+            yield _by_nobody(upload, authors.problem)
+        for student, folder in authors.students.items():
+            feedback = upload.feedback.replace(
+                f"{upload.name}_{upload.lms_id}", f"{folder.name}_{folder.number}", 1
             )
+            yield replace(_by_student(upload, student), group=authors.group, feedback=feedback)
 
 
-def _ids_by_number(upload: Upload, roster: Roster) -> list[str]:
-    student = roster.by_lms_id.get(upload.lms_id)
-    if student is None:
-        return []
-    # Moodle numbers its participants anew in each assignment, so the name must agree too. In a
-    # group assignment, the group's name precedes it.
-    has_same_name = "".join(words(upload.name)).endswith("".join(words(student.name)))
-    return [student.id] if has_same_name or roster.kind != "moodle" else []
+def _by_student(upload: Upload, student: Student) -> Upload:
+    return replace(upload, student=student.id, name=student.name, late=upload.late or student.late)
+
+
+def _by_nobody(upload: Upload, problem: str) -> Upload:
+    problem = upload.problem or problem or "names nobody on the roster"
+    return replace(upload, student="", problem=problem)
 
 
 def _labels(upload: Upload) -> Labels:

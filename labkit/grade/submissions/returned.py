@@ -6,6 +6,8 @@ from labkit.catalog import cells
 
 # The first line of feedback that is a notebook or a file of comments.
 FEEDBACK_NOTICE = "This file is the grader's feedback. Do not save it over your own work."
+# Under a name with one of these, feedback opens: as a page, a zip, a notebook or plain text.
+FEEDBACK_SUFFIXES = (".html", ".htm", ".zip", ".ipynb", ".py", ".txt", ".md")
 FEEDBACK_ERROR = "it is the grader's feedback, and has no code"
 
 

@@ -30,6 +30,7 @@ MOODLE_STATUS_TITLES = ("status", "statut", "estado", "stato", "статус", "
 # Moodle's English status of late work, such as "Submitted for grading - 2 hours late".
 MOODLE_LATE = re.compile(r"Submitted.*\d.* late\b")
 MOODLE_DRAFT = "Draft (not submitted)"
+MOODLE_GROUP = "group"
 MOODLE_SUBMISSION_DATE = "last modified submission"
 MOODLE_GRADE_DATE = "last modified grade"
 # A cell of a column of dates, in any language: "-" for none, or a short line with at least the day,
@@ -157,6 +158,29 @@ class Roster:
             )
             students.append(student)
         return students
+
+    def moodle_detail_columns(self) -> list[dict[Student, str]]:
+        """Return the cells of each of a worksheet's columns that may name the students' groups.
+
+        Moodle puts that column between the status and the grade, and only if groups hand in.
+        """
+        return [self._cells_in(column) for column in self._moodle_detail_indexes()]
+
+    def moodle_group_column(self) -> dict[Student, str]:
+        """Return the cells of the one among those that is titled "Group", or none."""
+        for column in self._moodle_detail_indexes():
+            if title_of(self._header[column]) == MOODLE_GROUP:
+                return self._cells_in(column)
+        return {}
+
+    def _moodle_detail_indexes(self) -> range:
+        grade_column = self._table.moodle_maximum - 1
+        titles = [title_of(title) for title in self._header[:grade_column]]
+        statuses = [index for index, title in enumerate(titles) if title in MOODLE_STATUS_TITLES]
+        return range(max(statuses, default=1) + 1, grade_column)
+
+    def _cells_in(self, column: int) -> dict[Student, str]:
+        return {student: self._rows[student.row][column] for student in self.students}
 
     def _plain_students(self) -> list[Student]:
         id_columns = self._columns_titled(ID_COLUMNS)
