@@ -148,8 +148,9 @@ def _take_over(attempt: Attempt, earlier_attempt: Attempt) -> None:
         # Even if an emailed notebook counts, the LMS attaches the feedback to the student's upload,
         # and deducts points if that was late.
         if not submission.feedback:
-            submission.feedback = earlier.feedback
-            submission.late = earlier.late
+            # Moodle would give it to the partners too, in place of their own.
+            submission.feedback = "" if earlier.group else earlier.feedback
+            submission.late = submission.late or earlier.late
 
 
 # --- Whose the files are
@@ -209,14 +210,16 @@ def _uploads_by(
 
 def _is_work_of_several(source: Path, labs: Sequence[str], roster: Roster | None) -> bool:
     """Return whether an LMS's names, or those of a roster, show several authors in a download."""
-    with suppress(LabkitError):  # A student's own files need not fit any layout.
-        uploads = uploads_in(source, labs, roster=None)
-        if len({upload.student for upload in uploads if upload.layout != "plain"}) > 1:
-            return True
     if roster is not None:
-        with suppress(LabkitError):
+        with suppress(LabkitError):  # A student's own files need not fit any layout.
             uploads = uploads_in(source, labs, roster)
-            return len({upload.student for upload in uploads if upload.student}) > 1
+            if len({upload.group or upload.student for upload in uploads if upload.student}) > 1:
+                return True
+            if all(upload.group for upload in uploads):
+                return False
+    with suppress(LabkitError):
+        uploads = uploads_in(source, labs, roster=None)
+        return len({upload.student for upload in uploads if upload.layout != "plain"}) > 1
     return False
 
 

@@ -81,6 +81,65 @@ def test_feedback_that_is_handed_in_gets_no_mark() -> None:
     assert table("status") == ["unusable"] * 4
 
 
+def test_canvas_gets_no_feedback_that_would_not_open() -> None:
+    files = {
+        "ann_1_11_report.PDF": b"%PDF-1.4",
+        "bo_2_12_notes.txt": b"Sorry.",
+        "bo_2_22_echo.docx": nb("3", "echo"),
+        "cy_3_13_echo.ipynb": nb("2", "echo"),
+        "cy_3_23_report.pdf": b"%PDF-1.4",
+        "di_4_14_work.tar.gz": b"",
+    }
+    Path("in.zip").write_bytes(zipped(files))
+    _, _, to_send = grade().partition("send them yourself")
+    attached = canvas_comments(FEEDBACK, {(2, 12): "notes.txt", (3, 13): "echo.ipynb"})
+    assert set(attached) == {2, 3} and b"6 of 8 points" in attached[2][1]
+    assert [name in to_send for name in ("Ann", "Bo", "Cy", "Di")] == [True, False, False, True]
+
+
+def grade_groups(folders: list[str], arguments: str = "in.zip") -> str:
+    """Grade two groups. The first has 7 and 8, and the second has 9."""
+    header = ENGLISH.replace("Status,", "Status,Group,")
+    members = {7: ("Ann Lee", "Reds"), 8: ("Bo Li", "Reds"), 9: ("Cy Wu", "Blues")}
+    rows = [
+        [f"Participant {number}", name, "Submitted", group, "", "8.00", "Yes", MONDAY, "", "-", ""]
+        for number, (name, group) in members.items()
+    ]
+    Path("sheet.csv").write_bytes(worksheet(header, rows))
+    download({f"{each}/x.ipynb": 4 if "Reds" in each else 1 for each in folders})
+    return grade(arguments, roster="sheet.csv")
+
+
+GROUP_FOLDERS = ["Reds_9_assignsubmission_file", "Blues_7_assignsubmission_file"]
+MEMBER_FOLDERS = ["Reds-Bo Li_8_assignsubmission_file_", "Blues-Cy Wu_9_assignsubmission_file_"]
+
+
+@pytest.mark.parametrize(
+    ("folders", "groups"), [(GROUP_FOLDERS, {9: [7, 8], 7: [9]}), (MEMBER_FOLDERS, None)]
+)
+def test_every_member_of_a_moodle_group_gets_its_mark_and_its_feedback(
+    folders: list[str], groups: dict[int, list[int]] | None
+) -> None:
+    assert "missing" not in grade_groups(folders)
+    moodle = MoodleAssignment(maximum=8, grades={}, groups=groups)
+    moodle.upload_worksheet(UPLOAD)
+    moodle.upload_feedback(FEEDBACK)
+    assert {number: each.mark for number, each in moodle.grades.items()} == {7: 8, 8: 8, 9: 2}
+    pages = {number: each.files["feedback.html"] for number, each in moodle.grades.items()}
+    assert [b"<title>Reds " in pages[number] for number in (7, 8, 9)] == [True, True, False]
+
+
+def test_a_members_own_file_changes_neither_mark_nor_feedback_of_the_partner() -> None:
+    download({"Reds_9_assignsubmission_file/x.ipynb": 3}, name="own.zip")
+    said = grade_groups(GROUP_FOLDERS, "in.zip own.zip --student 8")
+    moodle = MoodleAssignment(maximum=8, grades={}, groups={9: [7, 8], 7: [9]})
+    moodle.upload_worksheet(UPLOAD)
+    moodle.upload_feedback(FEEDBACK)
+    assert (moodle.grades[7].mark, moodle.grades[8].mark) == (8, 6)
+    assert b"<strong>8</strong>" in moodle.grades[7].files["feedback.html"]
+    assert "Bo Li" in said.partition("send them yourself")[2]
+
+
 def test_a_number_in_a_groups_name_does_not_misdirect_its_feedback() -> None:
     download({"team_20_1_11_x.ipynb": 4, "7_2_12_x.ipynb": 3})
     grade()
