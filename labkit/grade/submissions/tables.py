@@ -38,6 +38,7 @@ ID_COLUMNS = (
     "email address",
     "github username",
     "github",
+    "sid",  # Gradescope's. It comes last, so that a list with emails keeps those as its ids.
 )
 NAME_COLUMNS = ("name", "full name", "student name", "student", "姓名")
 GIVEN_NAME_COLUMNS = ("first name", "firstname", "given name", "vorname")

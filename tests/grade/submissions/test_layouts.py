@@ -131,6 +131,17 @@ def test_a_download_that_the_roster_does_not_fit_is_refused(
         collected(tmp_path, [path], roster)
 
 
+@pytest.mark.parametrize(
+    ("roster", "student"),
+    [
+        ("Name,SID\nAnn Lee,30417\nBo Li,30418\n", "30417"),
+        ("First Name,Last Name,SID,Email,Role\nAnn,Lee,30417,al@uni.edu,Student\n", "al@uni.edu"),
+    ],
+)
+def test_gradescopes_column_sid_names_students(roster: str, student: str, tmp_path: Path) -> None:
+    assert files_of(collected(tmp_path, ["30417.ipynb"], roster)) == {student: "30417.ipynb"}
+
+
 def test_moodles_namesakes_stay_apart_without_a_roster(tmp_path: Path) -> None:
     paths = [f"Wei Wang_{number}_assignsubmission_file/rpc.ipynb" for number in (1, 2)]
     assert [*collected(tmp_path, paths, roster=None).submissions] == [
