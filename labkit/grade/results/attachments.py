@@ -70,7 +70,7 @@ def attachment(name: str, page: Path, mark: Mark, course: Course, figures: Figur
     """Return a student's feedback, in the form that opens under a file's name.
 
     Args:
-        name: The file's name or path. Only its suffix matters.
+        name: The file's name or path. Only its suffix matters, one of `FEEDBACK_SUFFIXES`.
         page: The file of the student's feedback page.
         mark: The student's mark.
         course: The course.
@@ -123,6 +123,23 @@ def _sections(mark: Mark, course: Course) -> Iterator[Section]:
             f"{'✓' if item.counts else '✗'} {item.title} – {item.outcome}" for item in unit.items
         ]
         yield Section(level=2, heading=f"{unit.title} ({unit.points})", paragraphs=lines)
+
+    if evidence.code:
+        origin = "file" if mark.verdict.is_file else "notebook"
+        explanation = (
+            f"These lines of your {origin} ran after the given code. Other lines, such as trial "
+            "runs, did not."
+        )
+        yield Section(level=2, heading="The code that was graded", paragraphs=[explanation])
+    for name, source in evidence.code:
+        yield Section(level=3, heading=name.capitalize(), listing=_numbered(source))
+
+
+def _numbered(source: str) -> str:
+    """Return the lines that are not empty, each after its number, as the page shows them."""
+    lines = [_one_line(line.expandtabs()).rstrip() for line in source.split("\n")]
+    width = len(str(len(lines)))
+    return "\n".join(f"{number:{width}}  {line}" for number, line in enumerate(lines, 1) if line)
 
 
 def _part_section(mark: Mark, part: PartGrade, evidence: FeedbackDetails) -> Section:

@@ -14,7 +14,9 @@ from labkit.grade.judging.grader import grade
 from labkit.grade.results.attachments import attachment
 from labkit.grade.results.figures import Figures
 from labkit.grade.sandboxing.sandbox import probe
-from labkit.grade.submissions.returned import is_feedback
+from labkit.grade.submissions.candidates import NOT_A_PROGRAM
+from labkit.grade.submissions.collect import collect
+from labkit.grade.submissions.returned import FEEDBACK_ERROR, is_feedback
 from tests.grade import echo
 from tests.grade.results.test_overview import unit_class
 from tests.harness.lab import Lab
@@ -74,12 +76,25 @@ def test_comments_have_the_reason_the_steps_and_the_replay(tmp_path: Path) -> No
 def test_no_text_escapes_from_a_comment(text: str, tmp_path: Path) -> None:
     part = PartGrade("small", text, points=0, max=3, passed=False, message=text)
     verdict = Grade(status="wrong", score=0, max=4, ran=True, parts=[part], notes=[text])
-    result = GradingResult(verdict, FeedbackDetails(slip=text, traceback=text))
+    result = GradingResult(verdict, FeedbackDetails(slip=text, traceback=text, code=[(text, text)]))
     content = attached("echo.py", result, tmp_path)
     assert not ast.parse(content).body
     notebook = source_file.as_notebook(content, "echo.py")
     assert is_feedback(notebook) and not lab_of(notebook)
     assert not is_feedback(source_file.as_notebook(content + b"class Echo: pass", "echo.py"))
+
+
+@pytest.mark.parametrize("name", ["echo.ipynb", "echo.py", "echo.txt"])
+def test_feedback_has_the_graded_code_and_is_still_no_answer(name: str, tmp_path: Path) -> None:
+    code = '# labkit lab: echo\nclass Echo(Node):\n\n\tlimit = 7\ncheck("echo")'
+    verdict = Grade(status="ok", score=4, max=4, ran=True)
+    result = GradingResult(verdict, FeedbackDetails(code=[("cell 3", code)]))
+    content = attached(name, result, tmp_path / "grades")
+    assert b"2  class Echo(Node):" in content and b"4          limit = 7" in content
+
+    (tmp_path / name).write_bytes(content)
+    collection = collect([tmp_path / name], current_course(), lab="echo", authors=["ann"])
+    assert collection.submissions["ann"].error in (FEEDBACK_ERROR, NOT_A_PROGRAM)
 
 
 @pytest.mark.parametrize("name", ["intro.ipynb", "intro.py"])
