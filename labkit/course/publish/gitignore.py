@@ -1,4 +1,4 @@
-"""Keeps a course's key, and all that concerns its students, out of its Git repository."""
+"""Keeps a course's key, and all that concerns its students, out of Git."""
 
 import codecs
 import re
@@ -31,11 +31,11 @@ def ignore_private_files(course: Course, paths: Iterable[Path] = ()) -> str:
 
     Args:
         course: The course.
-        paths: Further private files and folders. Those outside the course need no rule, and the
-            course's own sources get none.
+        paths: Further private files and folders. The course's own sources get no rule. A path
+            outside the course gets one if it is in a repository that encloses the course.
 
     Returns:
-        A warning if Git already tracks a file that a new rule names, or else "".
+        A warning if Git already tracks a file that a new rule or an outside path names, or else "".
 
     Raises:
         CourseError: `.gitignore` is a link, which Git does not follow.
@@ -53,13 +53,44 @@ def ignore_private_files(course: Course, paths: Iterable[Path] = ()) -> str:
     # The last rule that matches decides, so no general exception undoes one of the author's rules.
     has_changed = _add_rules(file, top=general_rules, bottom=exceptions)
 
+    warnings = []
     for path in paths:
-        if _needs_rule(course, path):
+        if repository := _repository_beside(course, path.resolve()):
+            warnings.append(_ignore_in(repository, path.resolve()))
+        elif _needs_rule(course, path):
             rule_file, prefix = _place_for_rule(course, path)
             has_changed |= _add_rules(
                 rule_file, bottom=[_pattern(prefix / _relative_path(course, path))]
             )
-    return _tracked_files_warning(course) if has_changed else ""
+    if has_changed:
+        warnings.append(_tracked_files_warning(course.root))
+    return " ".join(filter(None, warnings))
+
+
+def _repository_beside(course: Course, path: Path) -> Path | None:
+    """Return the repository of a path outside the course, if the course is in its folder too."""
+    root = course.root.resolve()
+    if path.is_relative_to(root) or root.is_relative_to(path):
+        return None
+    repository = next((folder for folder in path.parents if (folder / ".git").exists()), None)
+    return repository if repository in root.parents else None
+
+
+def _ignore_in(repository: Path, path: Path) -> str:
+    """Add a rule for a path outside the course. Return a warning if Git already tracks it."""
+    relative = path.relative_to(repository)
+    for exclude_file in _git(repository, "rev-parse", "--git-path", "info/exclude"):
+        _add_rules(repository / exclude_file, bottom=[_pattern(relative)])
+    # An exception in a `.gitignore`, such as `!*.csv`, overrules that file.
+    if not _git(repository, "check-ignore", "--no-index", f"./{relative.as_posix()}"):
+        refuse_links(repository, [path.parent / GITIGNORE])
+        _add_rules(path.parent / GITIGNORE, bottom=[_pattern(Path(path.name))])
+    if not _git(repository, "ls-files", "--", f":(literal){relative.as_posix()}"):
+        return ""
+    return (
+        f"Git already tracks {path}, which is private. Untrack it with `git rm -r --cached`. It "
+        "stays in the repository's history."
+    )
 
 
 def _place_for_rule(course: Course, path: Path) -> tuple[Path, Path]:
@@ -68,7 +99,7 @@ def _place_for_rule(course: Course, path: Path) -> tuple[Path, Path]:
     The path may have a student's name, and other clones lack it. So the rule stays in this clone,
     unless it must overrule an exception in `.gitignore`, or there is no repository yet.
     """
-    lines = _git(course, "rev-parse", "--git-path", "info/exclude", "--show-prefix")
+    lines = _git(course.root, "rev-parse", "--git-path", "info/exclude", "--show-prefix")
     if len(lines) != 2 or path.suffix in PRIVATE_SUFFIXES:
         return course.root / GITIGNORE, Path()
     return course.root / lines[0], Path(lines[1])
@@ -84,7 +115,6 @@ def _add_rules(file: Path, *, top: Sequence[str] = (), bottom: Sequence[str] = (
         return False
     if content and not content.endswith(b"\n"):
         content += b"\n"
-    file.parent.mkdir(exist_ok=True)
     write_atomically(file, new_top + content + new_bottom)
     return True
 
@@ -130,19 +160,19 @@ def _pattern(path: Path) -> str:
     return "/" + re.sub(r"[\r\n]", "?", escaped)
 
 
-def _git(course: Course, *arguments: str) -> list[str]:
-    """Return the lines that Git prints, or none if the course is not in a repository."""
-    is_in_git = any((folder / ".git").exists() for folder in (course.root, *course.root.parents))
+def _git(folder: Path, *arguments: str) -> list[str]:
+    """Return the lines that Git prints in a folder, or none if that is not in a repository."""
+    is_in_git = any((each / ".git").exists() for each in (folder, *folder.parents))
     if not is_in_git or shutil.which("git") is None:
         return []
     command = ["git", *arguments]
-    output = subprocess.run(command, cwd=course.root, capture_output=True, check=False).stdout
+    output = subprocess.run(command, cwd=folder, capture_output=True, check=False).stdout
     return output.decode(errors="replace").splitlines()
 
 
-def _tracked_files_warning(course: Course) -> str:
+def _tracked_files_warning(folder: Path) -> str:
     arguments = ["ls-files", "--cached", "--ignored", "--exclude-standard"]
-    names = _git(course, *arguments)
+    names = _git(folder, *arguments)
     if not names:
         return ""
     places = sorted({name.partition("/")[0] for name in names})

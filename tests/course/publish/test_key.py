@@ -140,6 +140,30 @@ def test_git_takes_nothing_private_despite_an_earlier_gitignore(course: Course) 
     assert Path(".gitignore").read_text() == rules
 
 
+@pytest.mark.parametrize("is_own_repository", [False, True])
+@pytest.mark.parametrize("rules", ["", "!*.csv\n"])
+def test_an_enclosing_repository_takes_nothing_private(rules: str, is_own_repository: bool) -> None:
+    def git(*arguments: str) -> str:
+        return subprocess.check_output(["git", "-C", "..", *arguments], text=True)
+
+    git("init", "--quiet")
+    if is_own_repository:
+        taken_by_git()
+    Path("../.gitignore").write_text(rules)
+    Path("../notes.csv").write_text("week,topic\n")
+    Path("../Zoë's list [1].csv").write_text("id\nann\n")
+    Path("../secret").write_text(OTHER_KEY)
+    options = """--roster "../Zoë's list [1].csv" --key ../secret --out ../marks"""
+    assert "already tracks" not in grade(options)
+    run("export gradescope first --key ../secret --out ../exports.zip")
+
+    names = git("ls-files", "--others", "--exclude-standard", "-z").split("\0")[:-1]
+    beside = {name for name in names if not name.startswith(f"{Path.cwd().name}/")}
+    assert {name for name in beside if not name.endswith(".gitignore")} == {"notes.csv"}
+    git("add", "--force", "secret")
+    assert "already tracks" in grade(options)
+
+
 def test_a_new_course_extends_a_gitignore_and_relock_names_what_git_has_taken() -> None:
     Path("../new").mkdir()
     Path("../new/.gitignore").write_text("*.log\n")
