@@ -142,11 +142,11 @@ def keep_out_of_git(course: Course, *paths: Path | None) -> None:
 def _make_key(course: Course) -> str:
     keep_out_of_git(course)
     file = course.root / KEY
+    key = read_key(file)
     click.echo(
         f"Making the secret key {file}. Back it up, and give a copy to whoever else grades this "
         "class: git does not take it."
     )
-    key = read_key(file)
     _record(course, key)
     return key
 

@@ -60,5 +60,7 @@ def write_atomically(file: Path, content: bytes, *, is_private: bool = False) ->
             draft.touch(mode=0o600)
         draft.write_bytes(content)
         os.replace(draft, file)
+    except OSError as error:  # It names the draft, or on a full disk no file at all.
+        raise OSError(error.errno, error.strerror, str(file)) from None
     finally:
         draft.unlink(missing_ok=True)

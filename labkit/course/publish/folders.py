@@ -10,6 +10,7 @@ from labkit.catalog import CourseError
 from labkit.catalog.course import FILE
 from labkit.course.files.generated import RELEASE_MANIFEST
 from labkit.course.files.manifest import MANIFEST
+from labkit.course.files.work import write_atomically
 from labkit.course.updates.state import STATE
 
 DEFAULT_FOLDER = "labkit-work"
@@ -94,10 +95,8 @@ def remember(folder: Path) -> None:
     """Note the copy that is being opened, if the user's settings can be written."""
     if is_source(folder):
         return
-    file = _last_opened_file()
     with suppress(OSError):
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_bytes(os.fsencode(folder))
+        write_atomically(_last_opened_file(), os.fsencode(folder))
 
 
 def _last_opened() -> Path | None:

@@ -7,6 +7,7 @@ Unlike the wheel in a handout's zip, a kept wheel has every reference protocol.
 
 import os
 import re
+import shutil
 import sys
 import uuid
 import zipfile
@@ -70,11 +71,22 @@ def lock(course: Course) -> str:
             "labkit's own course is never locked, so an upgrade can change its marks. For a class, "
             "hand out a copy of it: `labkit course new my-course --stock` makes one."
         )
-    old_build = _locked_build(course)
     build = labkit_version()
-    if _kept_wheel(course, build) is None:
-        name, content = class_wheel()
-        write_atomically(course.root / WHEELS / build / name, content)
+    folder = course.root / WHEELS / build
+    is_new = build not in _kept_builds(course)
+    try:
+        if _kept_wheel(course, build) is None:
+            name, content = class_wheel()
+            write_atomically(folder / name, content)
+        return _write_lock(course, build)
+    except BaseException:
+        if is_new:  # The next command would take a wheel without a lock for a sign of damage.
+            shutil.rmtree(folder, ignore_errors=True)
+        raise
+
+
+def _write_lock(course: Course, build: str) -> str:
+    old_build = _locked_build(course)
     if old_build == build:
         return ""
 
@@ -104,7 +116,7 @@ def _locked_build(course: Course) -> str:
 
 
 def _kept_builds(course: Course) -> list[str]:
-    names = [folder.name for folder in course.root.glob(f"{WHEELS}/*")]
+    names = {file.parent.name for file in course.root.glob(f"{WHEELS}/*/*")}
     return sorted(filter(_BUILD.fullmatch, names))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tomllib
 from collections.abc import Sequence
 from dataclasses import replace
@@ -9,11 +10,13 @@ from typing import Any
 
 import tomlkit
 
-from labkit.catalog import Course, CoursePlan, Lab, Unit
+from labkit.catalog import Course, CoursePlan, Lab, Unit, cells
 from labkit.course.files.dependencies import with_required
+from labkit.course.program.assembly import read_notebook
 
 # What most stock labs are worth. An upload is scaled to the points in the LMS in any case.
 UNIT_POINTS = 10
+_SECTION_HEADING = re.compile(r"^(##+) (.+)", re.MULTILINE)
 
 
 def file_for_plan(course: Course, plan: CoursePlan) -> str:
@@ -52,6 +55,22 @@ def file_for_entries(course: Course, chosen: Sequence[Unit | Lab]) -> str:
 
     heading = "# The course: its units and labs. labkit's docs/write-a-course.md has every key.\n"
     return heading + tomlkit.dumps(document)
+
+
+def sections_with_rubrics(unit: Unit) -> dict[str, str]:
+    """Return the heading of each rubric in a unit, by that of the section which a person marks."""
+    if not unit.solved.is_file():
+        return {}
+    rubrics = {}
+    section = ""
+    for cell in read_notebook(unit.solved.read_bytes())["cells"]:
+        if cell.get("cell_type") == "markdown":
+            for level, title in _SECTION_HEADING.findall(cells.source_of(cell)):
+                if level == "##":
+                    section = title
+                elif section and "rubric" in title.lower():
+                    rubrics[section] = title
+    return rubrics
 
 
 def _plan_of(course: Course, entries: Sequence[Unit | Lab]) -> CoursePlan:

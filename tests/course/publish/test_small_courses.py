@@ -175,3 +175,10 @@ def test_a_small_course_reaches_a_student_without_any_answer(tmp_path: Path, opt
         files = {name: opened.read(name) for name in opened.namelist() if not name.endswith(".whl")}
     assert not leaks(files)
     shutil.rmtree(folder)  # The whole table would fill a gigabyte.
+
+
+@pytest.mark.parametrize("unit", ["project", "welcome"])
+def test_a_chosen_unit_says_what_earns_its_mark(unit: str, tmp_path: Path) -> None:
+    said = labkit("course", "new", tmp_path / "new", "--stock", "--unit", unit).output
+    assert "the tasks that pass" in said
+    assert ('does not mark "Your own project"' in said) == (unit == "project")
