@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from labkit.course.files.versions import mark_version
+from labkit.display import markup
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.counterexamples.counterexample_view import (
     Remark,
@@ -22,6 +23,22 @@ from labkit.view.assets import player_version
 from labkit.view.pictures.failure_figure import FailureFigure
 
 NOT_SHOWN = "<p>This run cannot be shown here.</p>"
+# On a phone, the feedback page's styles show this in place of the wide diagram.
+NARROW_TEMPLATE = """
+<div class="narrow-diagram">
+  {{ picture }}
+  <ol>
+    {% for step in diagram.steps if step.captions %}
+      <li{% if step.role == "violation" %} class="violation"{% endif %}>
+        {% for line in (step.captions|list) + (step.losses|list) %}
+          <div>{{ line|replace("`", "") }}</div>
+        {% endfor %}
+      </li>
+    {% endfor %}
+    {% if diagram.deadline %}<li class="violation">{{ diagram.deadline }}</li>{% endif %}
+  </ol>
+</div>
+"""
 
 
 class Figures:
@@ -58,9 +75,17 @@ class Figures:
 def _screen(example: Counterexample) -> str:
     try:
         remarks = "".join(Remark(text).html() for text in remarks_on(example))
-        return verdict_html(remarks + diagram_html(example, shares_player=True))
+        screen = diagram_html(example, shares_player=True)
+        return verdict_html(remarks + _narrow_diagram(example) + screen)
     except Exception:  # One student's malformed data must not stop the others' feedback.
         return NOT_SHOWN
+
+
+def _narrow_diagram(example: Counterexample) -> str:
+    if "debugger" not in example.picture:  # The steps are a table, which fits any width.
+        return ""
+    figure = FailureFigure(example.view().run_data(), is_narrow=True)
+    return str(markup(NARROW_TEMPLATE, picture=figure.picture().html(), diagram=figure.diagram))
 
 
 def _image(example: Counterexample) -> str:
