@@ -7,7 +7,7 @@ from statistics import fmean
 
 from labkit.engine.data.violation import Amount
 from labkit.tracing.diagram import Average
-from labkit.view.layout.text import text_width
+from labkit.view.layout.text import text_width, truncated
 from labkit.view.pictures import svg
 from labkit.view.pictures.clip import Scale
 from labkit.view.pictures.picture import Picture
@@ -16,6 +16,7 @@ from labkit.view.pictures.svg import Box, Drawing
 CURVE_HEIGHT = 72
 BAR_HEIGHT = 14
 VALUE_SIZE = 13
+MIN_CHART_WIDTH = 100  # If the value's words leave less, they stand below the chart.
 # The picture of an average, which stands where a run's diagram would.
 AVERAGE_WIDTH = 560
 AVERAGE_LEFT = 70
@@ -33,6 +34,12 @@ def draw_amount(amount: Amount, left: float, right: float) -> Drawing:
     words = f"{_number(amount.value)} {amount.unit}"
     end = right - text_width(words, VALUE_SIZE, bold=True) - 12
     draw = _curve if len(amount.history) > 1 else _bar
+    if end - left < MIN_CHART_WIDTH:
+        drawing, _ = draw(amount, left + 10, right - 10)
+        y = drawing.height + VALUE_SIZE
+        words = truncated(words, right - 10, VALUE_SIZE, bold=True)
+        value = svg.text(words, (right, y), size=VALUE_SIZE, bold=True, colour="red", anchor="end")
+        return Drawing(drawing.shapes + value, y + VALUE_SIZE / 2)
     drawing, y = draw(amount, left + 10, end)
     value = svg.text(words, (end + 12, y), size=VALUE_SIZE, bold=True, colour="red", anchor="start")
     return Drawing(drawing.shapes + value, drawing.height)
@@ -71,7 +78,7 @@ def _bar(amount: Amount, left: float, right: float) -> tuple[Drawing, float]:
     return Drawing(shapes, top + BAR_HEIGHT + 4), top + BAR_HEIGHT / 2
 
 
-def average_picture(average: Average) -> Picture:
+def average_picture(average: Average, width: int = AVERAGE_WIDTH) -> Picture:
     """Draw the values of some runs and their mean, each as a bar that is red beyond the target."""
     target = average.target
     values = [math.inf if value is None else value for value in average.values]
@@ -83,7 +90,8 @@ def average_picture(average: Average) -> Picture:
         for name, value in rows.items()
     }
     label_width = max(text_width(label, VALUE_SIZE, bold=True) for label in labels.values())
-    x = Scale([0, longest], [AVERAGE_LEFT, AVERAGE_WIDTH - label_width - 24])
+    width = max(width, math.ceil(AVERAGE_LEFT + MIN_CHART_WIDTH + label_width + 24))
+    x = Scale([0, longest], [AVERAGE_LEFT, width - label_width - 24])
 
     shapes = ""
     y = 8.0
@@ -101,7 +109,7 @@ def average_picture(average: Average) -> Picture:
     heading = f"full marks up to {_number(target)}"
     shapes += _marker(heading, x(target), y + BAR_HEIGHT, "green")
     alt = ", ".join(f"{name}: {label}" for name, label in labels.items())
-    return svg.card(Drawing(shapes, y + BAR_HEIGHT), AVERAGE_WIDTH, f"{alt}; {heading}.")
+    return svg.card(Drawing(shapes, y + BAR_HEIGHT), width, f"{alt}; {heading}.")
 
 
 def _split_bar(bar: Box, limit_x: float) -> str:
