@@ -120,7 +120,7 @@ def test_the_feedback_draws_a_missed_average(sandbox):
     job = Job("echo", echo.notebook(program(writes_if="n == 20")), "secret")
     result = grader.grade(job, sandbox)
     page = feedback_page(Mark("ann", "", "echo", result.verdict), result.evidence)
-    assert page.count('<img alt="run 1: 2') == 1
+    assert page.count('<img alt="run 1: 2') == 2  # One of them is for phones.
 
 
 def test_the_feedback_counts_the_runs_that_were_judged(sandbox):
