@@ -82,10 +82,11 @@ class _Groups:
     """The groups that one column of a worksheet would describe."""
 
     def __init__(self, column: Mapping[Student, str]):
-        self._group_of = column
+        # Editing a cell may leave a no-break space in it, which must not split a group.
+        self._group_of = {student: cell.replace("\xa0", " ") for student, cell in column.items()}
         self.members: dict[str, list[Student]] = defaultdict(list)
         self._by_spelling: dict[str, set[str]] = defaultdict(set)
-        for student, group in column.items():
+        for student, group in self._group_of.items():
             self.members[group].append(student)
             for spelling in _spellings(group):
                 self._by_spelling[spelling].add(group)
@@ -173,5 +174,5 @@ def _spellings(group: str) -> set[str]:
 
 
 def _as_folder(name: str) -> str:
-    text = unicodedata.normalize("NFC", name).replace("_", " ")
+    text = unicodedata.normalize("NFC", name).replace("_", " ").replace("\xa0", " ")
     return REMOVED_CHARACTERS.sub("", text).strip()

@@ -85,6 +85,7 @@ def test_a_members_folder_counts_for_partners_without_one(language: str, tmp_pat
         ("Team_1", "Team 1_5", "Team 11"),
         ("R&D: A/B", "Ramp;D AB_5", "RD"),
         ("R&amp;D", "RD_5", "R D"),
+        ("Team\xa01", "Team 1_5", "Team"),
         ("C++", "C++_5", "C#"),
         ("'=1", "=1_5", "1"),
         ("🚀", "🚀_5", "🐢"),
