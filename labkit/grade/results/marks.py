@@ -235,6 +235,7 @@ def marks_of(
     assignment = course.assignment(lab)
     total = load_up_to(lab, store.stage).max if isinstance(assignment, Lab) else assignment.points
     marks = [_mark_of(attempt, lab, store) for attempt in collection.attempts.values()]
+    _keep_feedback_apart(marks)
 
     if roster is not None:
         drafts = {each.id for each in roster.students if each.is_draft}
@@ -248,6 +249,15 @@ def marks_of(
         mark.verdict.max = total
         mark.stage = store.stage
     return sorted(marks, key=lambda mark: mark.label.casefold())
+
+
+def _keep_feedback_apart(marks: Sequence[Mark]) -> None:
+    """Give a group's one place for feedback only to the members with the same answer."""
+    owners: dict[str, str] = {}
+    for mark in sorted(marks, key=lambda mark: bool(mark.passed_over)):
+        submission = mark.submission
+        if submission and owners.setdefault(submission.feedback, mark.digest) != mark.digest:
+            submission.feedback = ""
 
 
 def _mark_of(attempt: Attempt, lab: str, store: ResultStore) -> Mark:

@@ -26,7 +26,8 @@ def prevailing(later: Attempt, earlier: Attempt) -> Attempt:
         # Even if an emailed notebook counts, the LMS attaches the feedback to the student's upload,
         # and deducts points if that was late.
         if not submission.feedback:
-            submission.feedback = replaced.feedback
+            # A group's place for feedback is also that of the partners.
+            submission.feedback = "" if replaced.group else replaced.feedback
             submission.late = submission.late or replaced.late
     return with_texts_of(later, earlier)
 
@@ -43,7 +44,9 @@ def despite(earlier: Attempt, later: Attempt, reason: str, *, is_held: bool = Fa
     """Return the earlier attempt as the one that counts, with the reason why the later does not."""
 
     def with_place_for_feedback(answer: Answer) -> Answer:
-        feedback = answer.submission.feedback or later.first.submission.feedback
+        # The student may have left their earlier group, which would get this feedback.
+        earlier_place = "" if answer.submission.group else answer.submission.feedback
+        feedback = earlier_place or later.first.submission.feedback
         submission = msgspec.structs.replace(answer.submission, feedback=feedback)
         return replace(answer, submission=submission)
 

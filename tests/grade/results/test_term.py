@@ -3,11 +3,15 @@
 import os
 import shutil
 import time
+import zipfile
 from pathlib import Path
 
 import pytest
 
+from labkit.catalog import current_course
+from labkit.grade.grades import WrittenAnswer
 from labkit.grade.results.record import RECORD
+from labkit.grade.submissions.collect import collect
 from labkit.grade.submissions.returned import FEEDBACK_NOTICE
 from tests.grade.results.test_marks import (
     CANVAS,
@@ -225,3 +229,34 @@ def test_an_unreadable_record_is_reported_and_kept(content: bytes) -> None:
     assert "Restore it from a backup" in grade(status=2)
     grade("in.zip --replace")
     assert (FOLDER / "replaced/1" / RECORD).read_bytes() == content
+
+
+def test_a_member_who_keeps_an_earlier_answer_does_not_replace_the_groups_feedback() -> None:
+    def grade_groups(ann: str, files: dict[str, bytes]) -> str:
+        Path("export.csv").write_text(
+            "Identifier,Full name,Status,Group,Grade,Maximum Grade\n"
+            f"Participant 7,Ann Lee,Submitted,{ann},,8.00\n"
+            "Participant 8,Bo Li,Submitted,Blue,,8.00\n"
+        )
+        paths = {f"{group}_assignsubmission_file/x.ipynb": each for group, each in files.items()}
+        Path("in.zip").write_bytes(zipped(paths))
+        return grade()
+
+    grade_groups("Red", {"Red_1": answer(4)})
+    assert "send them yourself (1):\n    Ann Lee" in grade_groups(
+        "Blue", {"Blue_2": nb("0", "echo")}
+    )
+    assert table("score") == ["4", "0"]
+    with zipfile.ZipFile(FOLDER / "feedback.zip") as archive:
+        (name,) = archive.namelist()
+        assert name.startswith("Blue_2") and b"<strong>0</strong>" in archive.read(name)
+
+
+def test_a_written_answer_may_come_from_an_earlier_download() -> None:
+    code = "# labkit lab: echo\nclass Echo(Node): pass\n"
+    Path("in.zip").write_bytes(zipped({"ann/x.py": f"{code}# written: why\n# Because.".encode()}))
+    Path("late.zip").write_bytes(zipped({"ann/y.py": code.encode()}))
+    collection = collect([Path("in.zip"), Path("late.zip")], current_course())
+    counting = collection.attempts["ann"].first
+    assert counting.submission.file == "ann/y.py"
+    assert counting.written == {"why": WrittenAnswer("Because.", "ann/x.py")}
