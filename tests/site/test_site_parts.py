@@ -15,13 +15,14 @@ from typing import Any
 import nbformat
 import pytest
 
-from labkit.catalog import CourseError, read_course, use_course
+from labkit.catalog import CourseError, read_course, schedule, use_course
 from labkit.course.publish import handout
 from labkit.site import book, bytecode, execution, links, pyodide, tools
 from labkit.site.browser import unpacking
 from labkit.site.browser.figures import NOT_DRAWN, MissingMatplotlib
 from tests.harness.courses import labkit, replace_in
 from tests.harness.lab import REPOSITORY
+from tests.harness.suites import COURSE
 
 
 def write(folder: Path, files: dict[str, str]) -> Path:
@@ -307,3 +308,11 @@ for file in sorted(pathlib.Path("notebooks/support").glob("*/diagrams.py")):
 @pytest.mark.usefixtures("subprocesses")
 def test_the_units_diagrams_run_without_matplotlib() -> None:
     subprocess.run([sys.executable, "-c", DRAW_ALL_DIAGRAMS], cwd=REPOSITORY, check=True)
+
+
+def test_the_syllabus_begins_with_the_default_plan() -> None:
+    template = book.templates().get_template("syllabus.md.jinja")
+    page = template.render(course=COURSE, pages=[], page_of={}, schedule=schedule)
+    headings = [line for line in page.splitlines() if line.startswith("## ")]
+    first_title, *other_titles = (f"## Plan: {plan.title}" for plan in COURSE.plans)
+    assert headings == [first_title, "## The whole course", *other_titles]
