@@ -23,7 +23,8 @@ A unit of the stock course has these parts, in this order. Not all of this can b
 One unit in each part of the course has `## A worked problem` before its summary, which also names a
 tempting mistake. The last unit of each part ends its problems with `### Design question`, for 25
 marks, and `### A paper to read`, with three questions. Their items have letters, and `answers.md`
-has a section for each, the first with a marking scheme.
+has a section for each, the first with a marking scheme. In the part "Databases", they end the unit
+distributed-databases, because the plan `introduction` has the unit files without what they need.
 """
 
 import json

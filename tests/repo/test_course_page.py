@@ -19,7 +19,7 @@ def test_every_unit_has_readings_in_order() -> None:
     assert names == [unit.name for unit in COURSE.units]
 
 
-def test_each_plan_has_its_units_labs_and_weekly_hours() -> None:
+def test_each_plan_has_its_weeks_units_labs_and_weekly_hours() -> None:
     course = tomllib.loads(COURSE.file.read_text("utf-8"))
     expected = {}
     for plan in course["plans"]:
@@ -31,7 +31,9 @@ def test_each_plan_has_its_units_labs_and_weekly_hours() -> None:
             counts.append(len(names))
             hours += [entry["hours"] for entry in course[kind] if entry["name"] in names]
         low, high = (sum(ends) / len(weeks) for ends in zip(*hours, strict=True))
-        expected[plan["name"]] = f"{counts[0]} | {counts[1]} | {low:.1f} to {high:.1f}"
+        expected[plan["name"]] = (
+            f"{len(weeks)} | {counts[0]} | {counts[1]} | {low:.1f} to {high:.1f}"
+        )
 
     table = TEXT.partition("## Plans and hours")[2].partition("\n## ")[0]
     assert dict(re.findall(r"^\| `(.+)` \| [^|]+ \| (.+) \|$", table, re.MULTILINE)) == expected

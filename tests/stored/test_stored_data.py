@@ -214,7 +214,7 @@ def test_an_unreadable_record_is_reported_and_kept(content: bytes, is_deleted, c
     answer = progress.Answer("b", name="q")
     progress.save(answer)
     records = Path(os.environ[progress.FOLDER_VARIABLE])
-    (file,) = records.glob("*.json")
+    (file,) = records.glob("Answer-*.json")
     file.write_bytes(content)
     assert progress.load_all(progress.Answer) == []
     assert str(file) in capsys.readouterr().err

@@ -12,7 +12,6 @@ from labkit.course.notebook import progress
 from labkit.display import Card, markup
 from labkit.view.question import Question, QuestionPanel
 
-_RECORD_NAME = "plan"  # There is only one such record.
 _PLANS_HTML = """
 <p><strong>{{ heading }}</strong></p>
 <ul>
@@ -21,12 +20,6 @@ _PLANS_HTML = """
   {% endfor %}
 </ul>
 """
-
-
-class ChosenPlan(progress.Record, frozen=True):
-    """Records the name of the plan that the learner follows."""
-
-    plan: str
 
 
 def choose_plan(course: Course, name: str) -> str:
@@ -40,13 +33,12 @@ def choose_plan(course: Course, name: str) -> str:
     """
     if name != WHOLE_COURSE:
         course.plan(name)
-    return progress.save(ChosenPlan(name, name=_RECORD_NAME))
+    return progress.save(progress.ChosenPlan(name, name=progress.PLAN_RECORD))
 
 
 def chosen_plan(course: Course) -> CoursePlan | None:
-    """Return the plan that the learner chose, or else the default. None is the whole course."""
-    record = progress.load(ChosenPlan, _RECORD_NAME)
-    name = record.plan if record else None
+    """Return the plan that the learner chose, or else began with. None is the whole course."""
+    name = progress.plan_name(course)
     if name == WHOLE_COURSE:
         return None
     return next((plan for plan in course.plans if plan.name == name), course.default_plan)

@@ -6,23 +6,27 @@ file loses one record. Records that cannot be stored are kept in memory until th
 
 A file that cannot be read is reported, and is moved into `unreadable/` before a new record takes
 its name. A class's name and its fields are part of the stored format: see tests/stored.
+
+In a course whose default plan has changed, the plan is recorded before any work. So work without a
+recorded plan was done under the former default.
 """
 
 from __future__ import annotations
 
 import hashlib
 import os
+import re
 import sys
 import time
 import uuid
-from collections.abc import Container
+from collections.abc import Container, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import ClassVar
 
 import msgspec
 
-from labkit.catalog import find_course
+from labkit.catalog import Course, find_course
 from labkit.catalog.course import SOLUTIONS
 from labkit.course.files import sealed
 from labkit.course.files.stored import UnreadableFile, read_stored
@@ -35,6 +39,7 @@ UNREADABLE = "unreadable"  # within that folder
 FOLDER_VARIABLE = "LABKIT_PROGRESS"  # an environment variable that names another folder
 # Globals that are not a notebook's have this variable if they stand for a learner's own work.
 RECORDING_VARIABLE = "_labkit_records_progress"
+PLAN_RECORD = "plan"  # the name of the only `ChosenPlan`
 
 
 class Record(msgspec.Struct, frozen=True, kw_only=True):
@@ -111,6 +116,15 @@ class TriedChallenge(Record, frozen=True):
     """Records that the learner has played the challenge called `name`. It is never reset."""
 
 
+class ChosenPlan(Record, frozen=True):
+    """Records the name of the plan that the learner follows."""
+
+    plan: str
+
+
+_RECORD_FILE = re.compile(r"\w+-[0-9a-f]{16}\.json")  # as `_file_name` makes them
+# Any other record shows that the learner has begun. Notices do not, because an update writes them.
+_NOT_WORK = ("ChosenPlan-", "Notices-")
 # The changes that could not be written, by folder and file name. None stands for a deletion.
 _unsaved: dict[tuple[Path | None, str], Record | None] = {}
 # The unwritable folders that the learner has already been warned about.
@@ -136,6 +150,43 @@ def save(record: Record) -> str:
     Returns:
         A warning for the learner the first time that this fails, and otherwise "".
     """
+    warning = _record_plan_before(_file_name(type(record), record.name, record.key))
+    return _write(record) or warning
+
+
+def _record_plan_before(changed_file: str) -> str:
+    """Record the learner's plan, if saving or deleting this file could otherwise change it."""
+    course = find_course()
+    if course is None or course.former_default_plan is None or not _is_work(changed_file):
+        return ""
+    file_name = _file_name(ChosenPlan, PLAN_RECORD, key="")
+    if unsaved_plan := _unsaved.get((_folder(), file_name)):
+        return _write(unsaved_plan)  # The work must not reach the disk without it.
+    # One listing answers both questions, because another kernel may be saving its first work.
+    file_names = _file_names(_folder())
+    if file_name in file_names:
+        return ""
+    return _write(ChosenPlan(_implied_plan(course, file_names), name=PLAN_RECORD))
+
+
+def plan_name(course: Course) -> str:
+    """Return the name of the learner's plan, which the course may have removed, or else ""."""
+    record = load(ChosenPlan, PLAN_RECORD)
+    return record.plan if record else _implied_plan(course, _file_names(_folder()))
+
+
+def _implied_plan(course: Course, file_names: Iterable[str]) -> str:
+    """Return the name of the plan of a learner who has these files, and no recorded plan."""
+    if course.former_default_plan and any(map(_is_work, file_names)):
+        return course.former_default_plan.name
+    return course.default_plan.name if course.default_plan else ""
+
+
+def _is_work(file_name: str) -> bool:
+    return _RECORD_FILE.fullmatch(file_name) is not None and not file_name.startswith(_NOT_WORK)
+
+
+def _write(record: Record) -> str:
     folder = _folder()
     file_name = _file_name(type(record), record.name, record.key)
     _unsaved[folder, file_name] = record
@@ -180,16 +231,20 @@ def load[R: Record](kind: type[R], name: str, key: str = "") -> R | None:
 def load_all[R: Record](kind: type[R]) -> list[R]:
     """Return all readable records of this class, and report the others."""
     folder = _folder()
+    prefix = f"{kind.__name__}-"
+    records = [
+        _read_record(kind, folder, name) for name in _file_names(folder) if name.startswith(prefix)
+    ]
+    return [record for record in records if record is not None]
+
+
+def _file_names(folder: Path | None) -> list[str]:
+    """List the files in the folder of the records, and those that could not be written there."""
     file_names = {name for unsaved_folder, name in _unsaved if unsaved_folder == folder}
     if folder is not None:
         with suppress(OSError):
             file_names.update(os.listdir(folder))
-
-    prefix = f"{kind.__name__}-"
-    records = [
-        _read_record(kind, folder, name) for name in sorted(file_names) if name.startswith(prefix)
-    ]
-    return [record for record in records if record is not None]
+    return sorted(file_names)
 
 
 def damaged_files(*kinds: type[Record]) -> list[Path]:
@@ -209,6 +264,8 @@ def delete(kind: type[Record], name: str, key: str = "") -> None:
     """Delete a record, if it exists. In a read-only folder it is hidden until the kernel stops."""
     folder = _folder()
     file_name = _file_name(kind, name, key)
+    if warning := _record_plan_before(file_name):
+        print(warning)
     _unsaved[folder, file_name] = None
     if folder is not None:
         with suppress(OSError):

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from labkit.authoring import Exercise
 from labkit.authoring.labs import load
-from labkit.catalog import Course, Lab, Unit, cells
+from labkit.catalog import Course, CoursePlan, Lab, Unit, cells
 from labkit.catalog.course import SOLUTIONS
 from labkit.catalog.schedule import format_hours
 from labkit.course.files.dependencies import direct_prerequisites
@@ -145,38 +145,68 @@ class CourseText:
 
     def _next(self, owner: Unit | Lab) -> str:
         """Return a list of what follows, up to the next unit, and the start page."""
-        items = [self._announcement(entry, owner) for entry in self._successors(owner)]
+        items = self._ends_of_plans(owner)
+        items += [self._announcement(entry, owner) for entry in self._successors(owner)]
         start_page = _address(self._course.root / START, owner.solved.parent)
         items.append(f"[Start page]({start_page}): the course map and your progress.")
         return "\n".join(f"- {item}" for item in items)
 
     def _successors(self, owner: Unit | Lab) -> list[Unit | Lab]:
-        """Return what follows in the default plan, and the electives that branch off here."""
-        course = self._course
-        planned = _up_to_next_unit(course.entries_after(owner, course.default_plan))
-        in_whole_course = _up_to_next_unit(course.entries_after(owner, plan=None))
+        """Return what follows in the linked plans, and the electives that branch off here."""
+        in_whole_course = self._following(owner, plan=None)
+        if not self._course.plans:
+            return in_whole_course
+        entries_by_package = {
+            entry.package: entry
+            for plan in self._course.linked_plans
+            for entry in self._following(owner, plan)
+        }
+        # Each plan's own list has its labs first, so this keeps the order of both.
+        planned = sorted(entries_by_package.values(), key=lambda entry: isinstance(entry, Unit))
         electives = [entry for entry in in_whole_course if self._is_elective(entry)]
         return electives + planned if self._is_elective(owner) else planned + electives
 
+    def _following(self, owner: Unit | Lab, plan: CoursePlan | None) -> list[Unit | Lab]:
+        return _up_to_next_unit(self._course.entries_after(owner, plan))
+
+    def _ends_of_plans(self, owner: Unit | Lab) -> list[str]:
+        """Say which plan ends here, where the links of another plan would seem to continue it."""
+        plans = self._course.linked_plans
+        if not any(self._following(owner, plan) for plan in plans):
+            return []
+        return [
+            f"The plan “{plan.title}” ends here."
+            for plan in plans
+            if _is_among(owner, self._course.following(plan).working_order[-1:])
+        ]
+
     def _is_elective(self, entry: Unit | Lab) -> bool:
-        plan = self._course.default_plan
-        if plan is None:
-            return False
-        return all(entry.package != other.package for other in self._course.following(plan).entries)
+        plans = self._course.linked_plans
+        is_planned = any(_is_among(entry, (*plan.units, *plan.labs)) for plan in plans)
+        return bool(plans) and not is_planned
 
     def _announcement(self, entry: Unit | Lab, owner: Unit | Lab) -> str:
         title = _title(entry.solved)
         link = f"[{title}]({_address(entry.solved, owner.solved.parent)})"
         if not title.endswith((".", "?", "!")):
             link += "."
+        plans = self._course.linked_plans
+        leading_plans = [plan for plan in plans if _is_among(entry, self._following(owner, plan))]
         remark = ""
         if self._is_elective(entry):
             remark = " (elective)"
+        elif leading_plans != plans:
+            remark = f" (in the plan “{leading_plans[0].title}”)"
         elif entry.week != owner.week and not self._course.plans:  # Each plan has its own weeks.
             remark = f" (week {entry.week})"
         if isinstance(entry, Lab):
             return f"Lab{remark}: {link}"
         return f"Unit {entry.number}{remark}: {link} {entry.question}".rstrip()
+
+
+def _is_among(entry: Unit | Lab, entries: Sequence[Unit | Lab]) -> bool:
+    """Compare by package, because a plan has its own copy of each entry, with another week."""
+    return any(entry.package == other.package for other in entries)
 
 
 def _up_to_next_unit(entries: Sequence[Unit | Lab]) -> list[Unit | Lab]:

@@ -65,7 +65,7 @@ def test_progress_is_in_the_course_folder_but_not_in_git_or_a_handout(
 @pytest.mark.parametrize("damage", [b"", b"{", b"[]", b'{"name": 1}', b'{"name": "\xff"}'])
 def test_a_damaged_file_loses_only_its_own_record(damage: bytes) -> None:
     progress.save(Answer("yes", name="Why?"))
-    (file,) = Path(os.environ["LABKIT_PROGRESS"]).glob("*.json")
+    (file,) = Path(os.environ["LABKIT_PROGRESS"]).glob("Answer-*.json")
     progress.save(Answer("no", name="How?"))
     file.write_bytes(damage)
     assert [answer.given for answer in progress.load_all(Answer)] == ["no"]
@@ -78,7 +78,7 @@ def test_concurrent_writers_lose_no_record() -> None:
         assert not any(
             pool.map(progress.save, [PassedStep(name=str(number)) for number in range(40)])
         )
-    assert len(list(Path(os.environ["LABKIT_PROGRESS"]).glob("*.json"))) == 40
+    assert len(list(Path(os.environ["LABKIT_PROGRESS"]).glob("PassedStep-*.json"))) == 40
 
 
 @pytest.mark.usefixtures("slow")
@@ -110,7 +110,7 @@ def test_overview_shows_every_won_goal_and_the_parts_of_the_course() -> None:
     goals = [goal.text for goal in find_challenge("two leaders").goals[:2]]
     for goal in goals:
         record_win("two leaders", goal)
-    html = unescape(overview().html)
+    html = unescape(overview("all").html)
     assert "★ 2 goals won" in html and all(f"★ {goal}" in html for goal in goals)
     parts = {unit.part for unit in COURSE.units}
     assert len(parts) == 8

@@ -61,9 +61,16 @@ def test_no_total_is_claimed_if_an_estimate_is_missing() -> None:
     assert describe_workload(planned('{units = ["a", "b"]}')) == "1 week"
 
 
-@every_stock_plan
-def test_a_stock_plan_has_thirteen_weeks_of_at_most_about_ten_hours(plan: CoursePlan) -> None:
+def test_the_introduction_has_six_weeks_of_at_most_eight_hours() -> None:
+    plan = COURSE.plan("introduction")
     weeks = weeks_of(COURSE.following(plan))
+    assert (len(plan.units), len(plan.labs), len(weeks)) == (12, 3, 6)
+    assert all(week.hours.least >= 3 and week.hours.most <= 8 for week in weeks)
+
+
+@pytest.mark.parametrize("name", ["survey", "build-a-store", "labs"])
+def test_a_plan_for_a_term_has_thirteen_weeks_of_at_most_about_ten_hours(name: str) -> None:
+    weeks = weeks_of(COURSE.following(COURSE.plan(name)))
     assert [week.number for week in weeks] == list(range(1, 14))
     assert all(5 <= statistics.mean(week.hours) <= 10 for week in weeks)
 
@@ -85,8 +92,9 @@ def test_the_plan_labs_has_only_the_units_that_its_labs_need() -> None:
 
 
 @pytest.mark.usefixtures("slow")
-def test_no_text_of_the_plan_labs_refers_to_a_unit_that_it_leaves_out() -> None:
-    course = COURSE.following(COURSE.plan("labs"))
+@pytest.mark.parametrize("name", ["introduction", "labs"])
+def test_no_text_of_a_plan_of_twelve_units_refers_to_a_unit_that_it_leaves_out(name: str) -> None:
+    course = COURSE.following(COURSE.plan(name))
     text = CourseText(course)
     for entry in course.entries:
         for markdown in cells.texts(entry.solved, "markdown"):
@@ -110,20 +118,23 @@ def test_a_learners_plan_is_remembered_and_decides_what_follows_a_lab() -> None:
 
 
 @pytest.mark.usefixtures("slow")
-def test_the_start_page_shows_the_survey_and_marks_the_rest_as_electives() -> None:
-    survey = COURSE.plan("survey")
+def test_the_start_page_shows_the_introduction_and_then_the_electives() -> None:
+    plan = COURSE.plan("introduction")
     # A lab has a tile of its own if it has no unit, or comes long after it.
     lab_tiles = len(["mapreduce", "file-system"])
     for page in (overview().html, (COURSE.root / START).read_text("utf-8")):
-        assert f"Your plan, “{survey.title}”: {len(survey.units)} units" in page
-        assert f"Electives add {len(COURSE.units) - len(survey.units)} units and" in page
-        assert page.count(">Elective<") == len(COURSE.units) - len(survey.units) + lab_tiles
-        assert page.count("Elective lab:") == len(COURSE.labs) - len(survey.labs) - lab_tiles
+        assert f"Your plan, “{plan.title}”: {len(plan.units)} units" in page
+        assert f"Electives add {len(COURSE.units) - len(plan.units)} units and" in page
+        assert page.count(">Elective<") == len(COURSE.units) - len(plan.units) + lab_tiles
+        assert page.count("Elective lab:") == len(COURSE.labs) - len(plan.labs) - lab_tiles
+        above_electives, _ = page.split(">Electives<")
+        shown_units = [unit.name for unit in COURSE.units if unit.notebook.name in above_electives]
+        assert shown_units == [unit.name for unit in plan.units]
 
 
 def test_a_learner_whose_plan_was_removed_follows_the_default() -> None:
     choose_plan(COURSE, "build-a-store")
-    assert chosen_plan(replace(COURSE, plans=COURSE.plans[:1])) == COURSE.plan("survey")
+    assert chosen_plan(replace(COURSE, plans=COURSE.plans[:2])) == COURSE.plan("introduction")
     assert chosen_plan(replace(COURSE, plans=())) is None
 
 
@@ -144,7 +155,7 @@ def test_an_unknown_plan_creates_nothing(options: list[str], tmp_path: Path) -> 
 
 @pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize(
-    "name", sampled((plan.name for plan in COURSE.plans), always=["build-a-store"])
+    "name", sampled((plan.name for plan in COURSE.plans), always=["introduction"])
 )
 def test_a_course_made_from_a_plan_can_be_handed_out(name: str, tmp_path: Path) -> None:
     plan = COURSE.plan(name)
