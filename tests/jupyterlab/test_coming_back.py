@@ -75,7 +75,7 @@ def test_predictions_survive_a_reload_and_a_restart_and_work_when_reopened_witho
     resets.click()
     expect(resets).to_have_count(0)
     kinds_left = {file.name.split("-")[0] for file in lab.server.progress.glob("*.json")}
-    assert kinds_left == {"FirstVote"}
+    assert kinds_left == {"ChosenPlan", "FirstVote"}
     lab.save(page)
     page.close()
     lab.server.end_kernels()

@@ -156,13 +156,12 @@ class CourseText:
         in_whole_course = self._following(owner, plan=None)
         if not self._course.plans:
             return in_whole_course
+        # The reader most likely follows a plan that has this notebook, so its links come first.
+        plans = sorted(self._course.linked_plans, key=lambda plan: not _is_in_plan(owner, plan))
         entries_by_package = {
-            entry.package: entry
-            for plan in self._course.linked_plans
-            for entry in self._following(owner, plan)
+            entry.package: entry for plan in plans for entry in self._following(owner, plan)
         }
-        # Each plan's own list has its labs first, so this keeps the order of both.
-        planned = sorted(entries_by_package.values(), key=lambda entry: isinstance(entry, Unit))
+        planned = list(entries_by_package.values())
         electives = [entry for entry in in_whole_course if self._is_elective(entry)]
         return electives + planned if self._is_elective(owner) else planned + electives
 
@@ -182,8 +181,7 @@ class CourseText:
 
     def _is_elective(self, entry: Unit | Lab) -> bool:
         plans = self._course.linked_plans
-        is_planned = any(_is_among(entry, (*plan.units, *plan.labs)) for plan in plans)
-        return bool(plans) and not is_planned
+        return bool(plans) and not any(_is_in_plan(entry, plan) for plan in plans)
 
     def _announcement(self, entry: Unit | Lab, owner: Unit | Lab) -> str:
         title = _title(entry.solved)
@@ -196,12 +194,16 @@ class CourseText:
         if self._is_elective(entry):
             remark = " (elective)"
         elif leading_plans != plans:
-            remark = f" (in the plan “{leading_plans[0].title}”)"
+            remark = f" (next in the plan “{leading_plans[0].title}”)"
         elif entry.week != owner.week and not self._course.plans:  # Each plan has its own weeks.
             remark = f" (week {entry.week})"
         if isinstance(entry, Lab):
             return f"Lab{remark}: {link}"
         return f"Unit {entry.number}{remark}: {link} {entry.question}".rstrip()
+
+
+def _is_in_plan(entry: Unit | Lab, plan: CoursePlan) -> bool:
+    return _is_among(entry, (*plan.units, *plan.labs))
 
 
 def _is_among(entry: Unit | Lab, entries: Sequence[Unit | Lab]) -> bool:

@@ -124,18 +124,17 @@ def test_only_one_plan_can_be_the_former_default() -> None:
 
 
 def test_the_links_to_what_is_next_name_the_plan_where_the_two_differ() -> None:
-    introduction = "(in the plan “Short introduction”)"
-    survey = "(in the plan “Survey of the field”)"
+    introduction = "(next in the plan “Short introduction”)"
+    survey = "(next in the plan “Survey of the field”)"
     assert next_labels("remote_calls") == ["Lab", "Unit 3"]
     assert next_labels("sockets") == [f"Unit 5 {introduction}", f"Unit 4 {survey}"]
     assert next_labels("load_balancer")[0] == "The plan “Short introduction” ends here."
 
 
-def test_the_links_lead_through_the_introduction_in_its_order() -> None:
+def test_the_first_links_lead_through_the_introduction_in_its_order() -> None:
     order = COURSE.following(COURSE.plan("introduction")).working_order
     text = CourseText(COURSE)
     entries_by_package = {entry.package: entry for entry in COURSE.entries}
     for entry, following in pairwise(order):
-        items = text.of_cell("{{next}}", entries_by_package[entry.package]).splitlines()
-        own_items = [item for item in items if "Survey" not in item and "(elective)" not in item]
-        assert following.notebook.name in own_items[0], entry.name
+        first_item, *_ = text.of_cell("{{next}}", entries_by_package[entry.package]).splitlines()
+        assert following.notebook.name in first_item, entry.name
