@@ -20,6 +20,7 @@ from labkit.grade.results.store import ResultStore
 from labkit.grade.results.written import WRITTEN
 from labkit.grade.submissions.attempts import Attempt, Work
 from labkit.grade.submissions.collect import Collection
+from labkit.grade.submissions.precedence import changed_file
 from labkit.grade.submissions.roster import Roster
 from labkit.grade.submissions.sheets import CONTROL_CHARACTERS
 
@@ -130,7 +131,7 @@ def _has_given_file(attempt: Attempt, mark: RecordedMark, record: Record) -> boo
     if attempt.first.submission.source:
         return True
     counted = record.attempts.get(mark.student)
-    return counted is not None and kept_work.is_within(counted.attempt, attempt)
+    return counted is not None and not changed_file(counted.attempt, attempt)
 
 
 def _attempt_of(
@@ -157,10 +158,10 @@ def refuse_unrecorded_loss(
         attempt = _attempt_of(mark, collection, roster)
         if attempt is None or mark.score is None or mark.student in earlier.record.attempts:
             continue
-        if mark.score and attempt.work < Work.DRAFT:
-            problem = "has no answer now"
+        if mark.score and attempt.work < Work.ANSWER:
+            problem = "has no answer here"
         elif labs := kept_work.later_answers(attempt, later_labs):
-            problem = f"has a new answer, beside one to {' and '.join(labs)}"
+            problem = f"also answers {' and '.join(labs)}"
         else:
             continue
         # The results show whether these files are the ones that have earned the mark.
@@ -169,11 +170,13 @@ def refuse_unrecorded_loss(
             students.append(f"{mark.label}, who {problem}")
     if students:
         raise LabkitError(
-            f"nothing was graded: these students should keep their marks, but {earlier.folder} "
-            f"has no record of the answers that earned them:\n{_listing(students)}\n"
-            "Grade the earlier download once more, which records its answers, and then this one.\n"
-            "If their new files should count, add --replace. It keeps the present reports in "
-            f"{earlier.folder / REPLACED}."
+            f"nothing was graded: {earlier.folder} has no record of the answers that earned its "
+            "marks, and these students' files may be other ones, which must not replace them:\n"
+            f"{_listing(students)}\n"
+            "If you have graded another download before, grade that once more, which records its "
+            "answers, and then this one.\n"
+            "If this is the same download, or if these files should count, add --replace. It keeps "
+            f"the present reports in {earlier.folder / REPLACED}."
         )
 
 

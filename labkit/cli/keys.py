@@ -17,7 +17,7 @@ from labkit.course.publish.gitignore import ignore_private_files
 from labkit.course.publish.handout import KEY
 from labkit.course.publish.lock import LOCK
 from labkit.errors import LabkitError, command_line
-from labkit.grade.results.reports import GRADES_JSON, read_marks
+from labkit.grade.results.reports import GRADES_JSON, class_folders, read_marks
 from labkit.grade.results.store import RESULTS
 
 GRADES = "grades"  # the course's folder for marks, unless --out names another
@@ -180,26 +180,31 @@ def _record(course: Course, key: str) -> None:
 # --- What the marks say
 
 
-def _assignment_folders(course: Course, out: Path | None) -> list[Path]:
-    """List the folders that may have marks, including those of sections within `GRADES`."""
+def _report_folders(course: Course, out: Path | None) -> dict[Path, str]:
+    """Return the assignment of each folder that may have marks, also for sections in `GRADES`."""
     grades = course.root / GRADES
     parents = [grades, *sorted(grades.glob("*/")), *filter(None, [out])]
-    return [parent / assignment.name for parent in parents for assignment in course.assignments]
+    return {
+        folder: assignment.name
+        for parent in parents
+        for assignment in course.assignments
+        for folder in class_folders(parent, assignment.name).values()
+    }
 
 
 def _had_key(course: Course, out: Path | None = None) -> bool:
-    folders = _assignment_folders(course, out)
+    folders = _report_folders(course, out)
     has_marks = any((each / name).exists() for each in folders for name in (RESULTS, GRADES_JSON))
     return has_marks or (course.root / FINGERPRINT).exists()
 
 
 def _marks_of_other_keys(course: Course, key: str, out: Path | None = None) -> list[Path]:
     labs = {lab.name for lab in course.labs}  # Units have no secret runs.
-    files = [each / GRADES_JSON for each in _assignment_folders(course, out) if each.name in labs]
+    files = {each / GRADES_JSON: lab for each, lab in _report_folders(course, out).items()}
     return [
         file
-        for file in files
-        if {mark.secret for mark in read_marks(file)} - {"", Seeds(key).secret(file.parent.name)}
+        for file, lab in files.items()
+        if lab in labs and {mark.secret for mark in read_marks(file)} - {"", Seeds(key).secret(lab)}
     ]
 
 

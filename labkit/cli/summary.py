@@ -9,6 +9,7 @@ import click
 
 from labkit.engine.trace.descriptions import count_of
 from labkit.grade.results.marks import DRAFT_ADVICE, FEEDBACK, Mark, left_out_of_zip
+from labkit.grade.results.record import RECORD
 from labkit.grade.results.upload import DIFFERING, UPLOAD, Sheets
 from labkit.grade.submissions.roster import Roster
 from labkit.grade.submissions.sheets import CONTROL_CHARACTERS
@@ -60,11 +61,15 @@ def print_drafts(marks: Sequence[Mark]) -> None:
 def print_kept_work(marks: Sequence[Mark]) -> None:
     """List those whose earlier answer counts, because the list to review may be cut short."""
     held = [mark.label for mark in marks if mark.is_held]
-    print_list("keep their earlier mark, since a later lab came with their changes", held)
+    print_list("changed answers that do not count, because they came beside a later lab", held)
     if held:
-        print_line("    To accept one, give its file with --student. To accept all, add --replace.")
+        print_line("    To accept one, add `FILE --student ID`. To accept all, add --replace.")
     strays = [mark.label for mark in marks if mark.passed_over and not mark.is_held]
-    print_list("keep their earlier mark, since their later hand-in has no answer", strays)
+    print_list("earlier hand-ins that still count, because the new file is no answer", strays)
+    if strays:
+        print_line(
+            f"    If those were from a wrong download, move {RECORD} away, and add --replace."
+        )
 
 
 def print_roster(roster: Roster) -> None:
@@ -132,6 +137,6 @@ def print_feedback(folder: Path, archive: Path | None, marks: Sequence[Mark]) ->
         return
     print_line(f"Feedback to upload: {archive}")
     # Moodle dates a grade when it gets feedback, and then takes the worksheet's row for stale.
-    print_line("  Upload the marks first, and then the feedback.")
+    print_line("  Always upload the marks first, and then the feedback.")
     pages = [f"{mark.label}: {folder / mark.page}" for mark in left_out_of_zip(marks)]
     print_list("not in that zip, so send them yourself", pages)

@@ -86,11 +86,12 @@ def test_a_checkpoint_has_its_own_marks_and_shows_nothing_of_later_stages() -> N
     assert canvas_marks(Path("grades/echo/upload.csv"), POINTS) == {(1, 7): 66.67, (2, 7): 33.33}
     assert table("echo stage 2", "grades/all.csv") == ["5.33", "5.33"]
     assert table("echo", "grades/all.csv") == ["5.33", "2.67"]
-    versions = {
-        json.loads((folder / "grades.json").read_bytes())["grades"][0]["version"]
+    early, final = (
+        json.loads((folder / "grades.json").read_bytes())["grades"][0]
         for folder in (checkpoint, checkpoint.parent)
-    }
-    assert len(versions) == 1
+    )
+    assert early["version"] == final["version"]
+    assert early["seeds"] and set(early["seeds"]).isdisjoint(final["seeds"])
 
 
 @pytest.mark.usefixtures("sandbox")
@@ -99,7 +100,10 @@ def test_a_checkpoint_and_the_whole_lab_never_take_each_others_column() -> None:
     assert "is for echo stage 2? Name one with --column" in grade("--stage", "2", status=2)
     grade("--stage", "2", "--column", "checkpoint")
     assert "for 'Echo checkpoint (8)'" in grade("--stage", "2")
-    assert "for 'Lab 1: echo (7)'" in grade()
+    Path("course.fingerprint").unlink()
+    Path("course.key").rename("moved.key")
+    assert "key" in grade("--stage", "2", status=2)
+    assert "for 'Lab 1: echo (7)'" in grade("--key", "moved.key")
 
 
 @pytest.mark.parametrize(

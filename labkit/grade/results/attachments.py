@@ -105,7 +105,7 @@ def _sections(mark: Mark, course: Course) -> Iterator[Section]:
     ]
     yield Section(
         level=1,
-        heading=f"{mark.lab}: {points}",
+        heading=f"{mark.title}: {points}",
         paragraphs=list(filter(None, paragraphs)),
         listing=evidence.traceback,
     )

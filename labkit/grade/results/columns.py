@@ -4,8 +4,6 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
-import msgspec
-
 from labkit.grade.results.kept_work import present_id
 from labkit.grade.results.record import Column, OwnMark, Record, read_record
 from labkit.grade.results.reports import RecordedMark
@@ -42,18 +40,36 @@ def is_same_column(column: Column, roster: Roster, header: str) -> bool:
     return not known or any(column.participants[each.id] == each.lms_id for each in known)
 
 
-def continued_column(columns: Sequence[Column], roster: Roster, header: str) -> Column:
-    """Return a roster's column, as the last written of the given records of it says."""
-    written_columns = {
-        each.written: each
-        for each in columns
-        if each.written is not None and is_same_column(each, roster, header)
-    }
-    column = written_columns[max(written_columns)] if written_columns else Column(header=header)
-    participants = dict(column.participants)
+def continued_column(
+    of_class: Column, single_folders: Sequence[Path], roster: Roster, header: str
+) -> Column:
+    """Return a roster's column, with the marks that labkit has written for it.
+
+    Args:
+        of_class: What the record of the class says. It may be about another column.
+        single_folders: The reports on notebooks that were graded alone. They have records of
+            their own, of which the class's lacks the marks that were written after its sheets.
+        roster: The roster.
+        header: The column's header there.
+    """
+    base = of_class if is_same_column(of_class, roster, header) else Column(header=header)
+    marks = dict(base.marks)
+    times = [base.written] if base.written else []
+    for folder in single_folders:
+        single = read_record(folder).columns.get(roster.kind)
+        if single is None or not is_same_column(single, roster, header):
+            continue
+        for student, own_marks in single.marks.items():
+            newer = [each for each in own_marks if not base.written or each.written > base.written]
+            merged = sorted([*marks.get(student, ()), *newer], key=lambda each: each.written)
+            marks[student] = list({each.value: each for each in merged}.values())
+            times += [each.written for each in newer]
+
+    participants = dict(base.participants)
     if roster.kind == "moodle":
         participants |= {student.id: student.lms_id for student in roster.students}
-    return msgspec.structs.replace(column, header=header, participants=participants)
+    written = max(times, default=None)
+    return Column(header=header, participants=participants, written=written, marks=marks)
 
 
 def adopted_column(

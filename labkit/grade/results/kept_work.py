@@ -5,12 +5,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from labkit.catalog import Assignment, Course, UnitAssignment
-from labkit.grade.grades import UNUSABLE, round_points
+from labkit.grade.grades import UNUSABLE
+from labkit.grade.results.feedback import points_text
 from labkit.grade.results.marks import Mark
 from labkit.grade.results.record import CountedAttempt, Record
 from labkit.grade.submissions.attempts import Attempt
 from labkit.grade.submissions.collect import Collection
-from labkit.grade.submissions.precedence import despite, despite_stray_file, with_texts_of
+from labkit.grade.submissions.precedence import (
+    changed_file,
+    kept_attempt,
+    stray_file_reason,
+    with_texts_of,
+)
 from labkit.grade.submissions.roster import Roster
 
 
@@ -53,28 +59,25 @@ def with_kept_work(
     later_labs = [] if replaces else labs_after(course, collection.lab)
     attempts = dict(collection.attempts)
     for student in attempts.keys() & counted.keys():
-        attempts[student] = _counting(attempts[student], counted[student], later_labs)
+        attempts[student] = _counting(attempts[student], counted[student].attempt, later_labs)
     return replace(collection, attempts=attempts)
 
 
-def _counting(attempt: Attempt, counted: CountedAttempt, later_labs: Sequence[str]) -> Attempt:
-    earlier = counted.attempt
+def _counting(attempt: Attempt, earlier: Attempt, later_labs: Sequence[str]) -> Attempt:
     submission = attempt.first.submission
     for answer in earlier.answers:
         answer.submission.student = submission.student
         answer.submission.name = submission.name
 
-    if attempt.work < earlier.work:
-        return despite_stray_file(earlier, attempt)
-    labs = later_answers(attempt, later_labs)
-    if labs and counted.status != UNUSABLE and not is_within(attempt, earlier):
-        reason = (
-            f"the changed {_changed_file(attempt, earlier)} does not count, because it came beside "
-            f"an answer to {' and '.join(labs)}"
-        )
-        return despite(earlier, attempt, reason, is_held=True)
-    if labs and counted.status != UNUSABLE and not is_within(earlier, attempt):
-        return replace(earlier, passed_over="", is_held=False)  # The best file may be gone.
+    labs = " and ".join(later_answers(attempt, later_labs))
+    if reason := stray_file_reason(attempt, earlier):
+        kept = kept_attempt(earlier, attempt, reason)
+        return kept if labs else with_texts_of(kept, attempt)
+    if labs and (file := changed_file(attempt, earlier)):
+        reason = f"the changed {file} does not count, because it came beside an answer to {labs}"
+        return kept_attempt(earlier, attempt, reason, is_held=True)
+    if labs and changed_file(earlier, attempt):  # The file that was the best may be gone.
+        return kept_attempt(earlier, attempt, reason="")
     return with_texts_of(attempt, earlier)
 
 
@@ -83,23 +86,6 @@ def later_answers(attempt: Attempt, later_labs: Sequence[str]) -> list[str]:
     if attempt.first.submission.source:
         return []
     return [lab for lab in later_labs if lab in attempt.answered_labs]
-
-
-def is_within(attempt: Attempt, other: Attempt) -> bool:
-    """Return whether the other attempt has each of an attempt's files, unchanged."""
-    return not _changed_file(attempt, other)
-
-
-def _changed_file(attempt: Attempt, other: Attempt) -> str:
-    for answer in attempt.answers:
-        is_known = any(
-            answer.notebook["cells"] == each.notebook["cells"]
-            and answer.texts.items() <= each.texts.items()
-            for each in other.answers
-        )
-        if not is_known:
-            return answer.submission.file
-    return ""
 
 
 def labs_after(course: Course, lab: str) -> list[str]:
@@ -114,25 +100,40 @@ def _week_of(assignment: Assignment) -> int:
     return assignment.week
 
 
-def count_marks(
+def attempts_to_record(
     counted: Mapping[str, CountedAttempt], collection: Collection, marks: Sequence[Mark]
 ) -> dict[str, CountedAttempt]:
-    """Return what counts after a grading, and note on a mark if better work came before it.
+    """Return what counts after a grading, given what has `counted` before it.
 
     Work with a mark stays in the record while the answer that has replaced it is unusable.
     """
-    new_counted = dict(counted)
+    attempts = dict(counted)
     for mark in marks:
-        if mark.submission is None:
-            continue
         earlier = counted.get(mark.student)
-        if mark.status == UNUSABLE and earlier is not None and earlier.points:
-            file = earlier.attempt.first.submission.file
-            mark.findings.append(f"the earlier {file} earned {earlier.points}")
+        if mark.submission is None or (mark.status == UNUSABLE and earlier and earlier.points):
             continue
-        has_score = mark.score is not None
-        points = f"{round_points(mark.score or 0):g} of {mark.verdict.max:g}" if has_score else ""
-        new_counted[mark.student] = CountedAttempt(
-            attempt=collection.attempts[mark.student], status=mark.status, points=points
+        points = f"{points_text(mark.score)} of {points_text(mark.verdict.max)}"
+        attempts[mark.student] = CountedAttempt(
+            attempt=collection.attempts[mark.student],
+            points="" if mark.score is None else points,
+            is_added=earlier.is_added if earlier else bool(counted),
         )
-    return new_counted
+    return attempts
+
+
+def add_findings(
+    marks: Sequence[Mark], recorded: Mapping[str, CountedAttempt], later_labs: Sequence[str]
+) -> None:
+    """Note on each mark what only the result of `attempts_to_record` shows about it."""
+    for mark in marks:
+        entry = recorded.get(mark.student)
+        if entry is None or mark.submission is None:
+            continue
+        if mark.status == UNUSABLE and entry.points:
+            file = entry.attempt.first.submission.file
+            mark.findings.append(f"the earlier {file} earned {entry.points}")
+        if entry.is_added and (labs := later_answers(entry.attempt, later_labs)):
+            mark.findings.append(
+                "this answer was not in the first grading, and came beside an answer to "
+                f"{' and '.join(labs)}, so it may be late"
+            )

@@ -44,7 +44,6 @@ OUT_OF_TIME_ADVICE = (
     "the same command tries it again. If that fails on an idle machine too, the program is far "
     "slower than the lab expects: raise the lab's `budget`, or enter a mark in the LMS"
 )
-HELD_ADVICE = "to accept it, give that file with --student, or add --replace"
 DRAFT_ADVICE = (
     "this is a draft, which the student has not submitted in Moodle. If drafts do not count, "
     "delete its row from the upload"
@@ -154,7 +153,10 @@ class Mark:
         verdict = self.verdict
         reasons = list(self.findings)
         if self.passed_over:
-            reasons += [self.passed_over, HELD_ADVICE] if self.is_held else [self.passed_over]
+            reasons.append(self.passed_over)
+        if self.is_held:
+            student = shlex.quote(self.student)
+            reasons.append(f"to accept it, add `FILE --student {student}` to your command")
         if verdict.internals:
             uses = ", ".join(verdict.internals)
             reasons.append(f"the code touches the internals of labkit or Python: {uses}")

@@ -25,13 +25,13 @@ class CountedAttempt(msgspec.Struct, kw_only=True):
     """The work that has counted for a student, with its code, so that it can be graded again.
 
     Attributes:
-        status: The status of its mark.
         points: What it has earned, as in "4 of 10", or "" if it had no score.
+        is_added: Whether it is the student's first work, and came after the first grading.
     """
 
     attempt: Attempt
-    status: str
     points: str
+    is_added: bool
 
 
 class OwnMark(msgspec.Struct, kw_only=True):

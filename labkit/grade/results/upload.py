@@ -184,7 +184,7 @@ def _facts(old: str, new: OwnMark, own: Sequence[OwnMark]) -> str:
     if earlier is None:
         facts.append(f"{new.value} is for {_file_of(new)}")
     elif earlier.digest == new.digest and earlier.is_late == new.is_late:
-        facts.append(f"{new.value} is for the same answer")
+        facts.append(f"{new.value} is for the same file, unchanged")
     elif earlier.digest not in ("", new.digest) and earlier.file == new.file:
         facts.append(f"{new.value} is for a changed {'and late ' if new.is_late else ''}file")
     else:

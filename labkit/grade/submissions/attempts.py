@@ -25,8 +25,7 @@ class Work(IntEnum):
 
     NONE = 0  # such as a report, feedback, or another lab's answer
     BLANK = 1  # the starter, other code, or a file that cannot be read
-    DRAFT = 2  # a task that has been changed, but still has all its gaps
-    ANSWER = 3
+    ANSWER = 2  # even a draft that still has all its gaps
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,7 +59,7 @@ class Attempt:
         damage: Why each further file that may have held an answer cannot be read.
         answered_labs: All assignments that the student's files answer.
         passed_over: Why a later attempt does not count, or "".
-        is_held: Whether that later attempt has an answer, which the staff may accept.
+        is_held: Whether that later attempt is a changed answer, which the staff may accept.
     """
 
     answers: list[Answer]
@@ -109,7 +108,6 @@ def attempt_of(files: Sequence[Candidate], lab: str, blank: BlankAssignment) -> 
     if not (contenders or unread_files):  # Even with all of its gaps, a draft may earn points.
         drafts = [file for file in files if _is_draft(file, lab, blank)]
         contenders = _different(drafts, blank)
-        work = Work.DRAFT
     if not contenders:
         nearest = max(files, key=partial(_nearness_to_answer, lab=lab, blank=blank))
         contenders = [nearest]

@@ -25,7 +25,7 @@ from labkit.grade.submissions.candidates import (
     refusing_on_failure,
 )
 from labkit.grade.submissions.layouts import Upload, file_stem, is_download, uploads_in
-from labkit.grade.submissions.precedence import prevailing
+from labkit.grade.submissions.precedence import counting_attempt
 from labkit.grade.submissions.roster import Roster
 
 
@@ -104,7 +104,7 @@ def collect(
                 for answer in attempt.answers:
                     answer.submission.source = str(source)
             earlier = attempts.get(student)
-            attempts[student] = attempt if earlier is None else prevailing(attempt, earlier)
+            attempts[student] = attempt if earlier is None else counting_attempt(attempt, earlier)
 
     assert lab is not None, "there is at least one source"
     assignments.check_lab_is_answered(all_candidates, lab, blank_of(lab))

@@ -4,14 +4,15 @@ from dataclasses import replace
 
 import msgspec
 
+from labkit.course.notebook.hand_in import progress_in
 from labkit.grade.grades import digest_of
-from labkit.grade.submissions.attempts import Answer, Attempt, Work
+from labkit.grade.submissions.attempts import Answer, Attempt
 
 
-def prevailing(later: Attempt, earlier: Attempt) -> Attempt:
+def counting_attempt(later: Attempt, earlier: Attempt) -> Attempt:
     """Return the attempt that counts, of those in two arguments of one command."""
-    if later.work < earlier.work:
-        return despite_stray_file(earlier, later)
+    if reason := stray_file_reason(later, earlier):
+        return with_texts_of(kept_attempt(earlier, later, reason), later)
 
     notebooks = [answer.notebook for answer in later.answers]
     lost = [each.submission for each in earlier.answers if each.notebook not in notebooks]
@@ -32,15 +33,34 @@ def prevailing(later: Attempt, earlier: Attempt) -> Attempt:
     return with_texts_of(later, earlier)
 
 
-def despite_stray_file(earlier: Attempt, later: Attempt) -> Attempt:
-    """Return the earlier attempt, which a later one without an answer does not replace."""
-    stray = later.first.submission
-    lack = "its gaps are not filled" if later.work == Work.DRAFT else "it has no answer"
-    reason = f"the later {stray.source or stray.file} does not count: {stray.error or lack}"
-    return with_texts_of(despite(earlier, later, reason), later)
+def stray_file_reason(later: Attempt, earlier: Attempt) -> str:
+    """Say why all that is new in the later attempt is no answer, or return "" if it may count."""
+    if later.work < earlier.work:
+        stray = later.first.submission
+        problem = stray.error or "it has no answer"
+        return f"the later {stray.source or stray.file} does not count: {problem}"
+    if later.refusal and not earlier.refusal and not changed_file(later, earlier):
+        return f"the answer is unchanged, and the later {later.refusal}"
+    return ""
 
 
-def despite(earlier: Attempt, later: Attempt, reason: str, *, is_held: bool = False) -> Attempt:
+def changed_file(attempt: Attempt, other: Attempt) -> str:
+    """Return a file of an attempt whose work the other attempt lacks, or "" if there is none."""
+    for answer in attempt.answers:
+        is_known = any(
+            answer.notebook["cells"] == each.notebook["cells"]
+            and progress_in(answer.notebook) == progress_in(each.notebook)
+            and answer.texts.items() <= each.texts.items()
+            for each in other.answers
+        )
+        if not is_known:
+            return answer.submission.file
+    return ""
+
+
+def kept_attempt(
+    earlier: Attempt, later: Attempt, reason: str, *, is_held: bool = False
+) -> Attempt:
     """Return the earlier attempt as the one that counts, with the reason why the later does not."""
 
     def with_place_for_feedback(answer: Answer) -> Answer:

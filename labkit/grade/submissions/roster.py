@@ -278,9 +278,11 @@ class Roster:
                 header
                 for header in matches
                 if not any(other in titles[header] for other in others)
-                and _stage_in(titles[header].replace(phrase, " ", 1)) == stage
                 and canvas_number(header) not in taken
             ]
+            stages = {each: _stage_in(titles[each].replace(phrase, " ", 1)) for each in matches}
+            if stage is not None or None in stages.values():  # A whole lab may be "Stage 1" too.
+                matches = [header for header in matches if stages[header] == stage]
         matches = [header for header in matches if titles[header] == phrase] or matches
         if wanted in titles:
             matches = [wanted]

@@ -139,7 +139,7 @@ def test_after_a_correction_labkits_own_marks_are_told_from_an_assistants() -> N
     correct_the_lab()
     for said in (grade(), grade()):
         assert "5 as its own; labkit gave 6 for the late bo_LATE_2_12_x.ipynb" in said
-        assert "; 8 is for the same answer)" in said
+        assert "; 8 is for the same file, unchanged)" in said
         assert sheet() == {"Ann": "8", "Cy": "6"}
 
 
@@ -314,7 +314,7 @@ def test_a_new_answer_beside_the_old_ones_does_not_count_in_a_later_weeks_folder
     grade("in.zip --lab echo")
     files |= {f"{who}/again.ipynb": answer(0, lab="again") for who in ("ann", "bo")}
     Path("in.zip").write_bytes(zipped(files))
-    assert "keep their" not in grade("in.zip --lab echo")
+    assert "not count" not in grade("in.zip --lab echo")
     files |= {f"{who}/0.ipynb": answer(4) for who in ("ann", "bo")}
     Path("in.zip").write_bytes(zipped(files))
     assert "changed ann/0.ipynb does not count" in grade("in.zip --lab echo")
@@ -440,7 +440,7 @@ def test_the_folders_of_a_later_week_do_not_change_the_marks_of_an_earlier_lab()
     hand_in_folders(ann=(4, 0), bo=(3, 0), cy=(2,))
     page = Path("grades/echo/feedback/1.html")
     for _ in range(2):
-        assert "with their changes (2):\n    Ann (1)\n    Bo (2)\n" in grade("in.zip --lab echo")
+        assert "beside a later lab (2):\n    Ann (1)\n    Bo (2)\n" in grade("in.zip --lab echo")
         assert table("score") == ["1", "1", "2", ""]
         assert "beside an answer to again" in table("review")[0]
         assert "earns 1 of 4" in page.read_text("utf-8")
@@ -455,7 +455,7 @@ def test_the_folders_of_a_later_week_do_not_change_the_marks_of_an_earlier_lab()
         grade(arguments)
         assert table("score") == ["2", "4", "3", ""]
     for arguments in ("in.zip --lab echo --replace", "in.zip --lab echo"):
-        assert "keep their" not in grade(arguments)
+        assert "not count" not in grade(arguments)
         assert table("score") == ["4", "4", "3", ""]
 
 

@@ -45,6 +45,7 @@ class Desk:
     column: int
     out: str
     counted: dict[int, HandIn] = field(default_factory=dict)
+    seen: set[int] = field(default_factory=set)  # those who have handed in any file
     # For each student and own mark: when it was written, and whether only late work has earned it.
     own: dict[int, dict[float, tuple[datetime, bool]]] = field(default_factory=dict)
     written: datetime | None = None
@@ -164,7 +165,8 @@ class Term:
         """Check which answers count and that they have feedback, and return their marks."""
         earned = {}
         for student, hand_in in self.hand_ins.items():
-            is_held = hand_in.has_later_lab and student in desk.counted and not replaces
+            is_held = hand_in.has_later_lab and student in desk.seen and not replaces
+            desk.seen.add(student)
             if hand_in.score is not None and not is_held:
                 desk.counted[student] = hand_in
             if student not in desk.counted:

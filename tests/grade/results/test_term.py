@@ -97,6 +97,10 @@ def test_a_single_notebook_continues_the_marks_of_the_class() -> None:
     Path("echo.ipynb").write_bytes(nb("3", "echo"))
     grade("echo.ipynb --student cy")
     assert sheet("single/3/upload.csv") == {"Cy": "6"}
+    export(cy=6)
+    Path("echo.ipynb").write_bytes(nb("4", "echo"))
+    grade("in.zip echo.ipynb --student cy")
+    assert sheet()["Cy"] == "8"
 
 
 def test_a_stale_export_keeps_an_upload_that_would_not_change_and_gives_no_other() -> None:
@@ -133,7 +137,7 @@ def test_a_file_that_is_no_answer_never_replaces_one(name: str, arguments: str) 
     if "in.zip" not in arguments:
         grade()
     hand_in({f"ann_LATE_1_21_{name}": STRAY_FILES[name]}, "late.zip")
-    assert "has no answer (1):\n    Ann (1)\n" in grade(f"{arguments} --lab echo")
+    assert "is no answer (1):\n    Ann (1)\n" in grade(f"{arguments} --lab echo")
     assert sheet() == {"Ann": "8", "Cy": "4"}
     assert f"the later ann_LATE_1_21_{name} does not count" in table("review")[0]
     assert "8 of 8 points" in text_of(FOLDER / "feedback/1.html")
@@ -216,7 +220,7 @@ def test_reports_without_a_record_lose_no_mark(has_results: bool) -> None:
     later = {"ann/x.pdf": b"%PDF", "bo/x.ipynb": answer(4), "bo/y.ipynb": answer(0, lab="again")}
     Path("in.zip").write_bytes(zipped(later | {"cy/x.ipynb": answer(2)}))
     refusal = grade("in.zip --lab echo", status=2)
-    assert "Ann (1), who has no answer now\n  Bo (2), who has a new answer, beside" in refusal
+    assert "Ann (1), who has no answer here\n  Bo (2), who also answers again" in refusal
     grade("first.zip")
     grade("in.zip --lab echo")
     assert sheet() == {"Ann": "8", "Bo": "2", "Cy": "4"}
@@ -260,3 +264,49 @@ def test_a_written_answer_may_come_from_an_earlier_download() -> None:
     counting = collection.attempts["ann"].first
     assert counting.submission.file == "ann/y.py"
     assert counting.written == {"why": WrittenAnswer("Because.", "ann/x.py")}
+
+
+def test_an_archive_beside_an_unchanged_answer_costs_no_mark() -> None:
+    hand_in({"ann_1_11_x.ipynb": answer(3)})
+    grade()
+    hand_in({"ann_1_21_x.ipynb": answer(3), "ann_1_22_report.rar": STRAY_FILES["work.rar"]})
+    for _ in range(2):
+        assert "report.rar was not read" in grade()
+        assert sheet()["Ann"] == "6"
+
+
+def test_a_later_weeks_folder_gives_no_first_mark_unseen() -> None:
+    add_a_second_lab()
+    hand_in({"ann_1_11_x.ipynb": answer("does not load")})
+    grade()
+    folder = zipped({"echo.ipynb": answer(4), "again.ipynb": answer(0, lab="again")})
+    hand_in({"ann_1_21_all.zip": folder, "bo_2_22_all.zip": folder})
+    for _ in range(2):
+        grade("in.zip --lab echo")
+        assert sheet() == {"Bo": "8", "Cy": "4"}
+        assert "does not count" in table("review")[0] and "may be late" in table("review")[1]
+
+
+def test_an_interrupted_command_does_not_make_its_export_stale() -> None:
+    age("export.csv", days=1)
+    (FOLDER / "grades.csv").mkdir(parents=True)
+    grade(status=2)
+    (FOLDER / "grades.csv").rmdir()
+    grade()
+    assert len(sheet()) == 3
+
+
+def test_a_wrong_download_is_undone_as_the_summary_says() -> None:
+    hand_in({"ann_1_11_x.ipynb": answer(4)}, "wrong.zip")
+    grade("wrong.zip")
+    export(ann=8)
+    hand_in({"ann_1_12_x.ipynb": nb("0", "echo")})
+    assert f"move {RECORD} away, and add --replace" in grade()
+    (FOLDER / RECORD).unlink()
+    assert "labkit gave 8 for ann_1_11_x.ipynb" in grade("in.zip --replace")
+    assert sheet("differing.csv") == {"Ann": "0"}
+
+
+def test_a_title_may_call_the_whole_lab_a_stage() -> None:
+    Path("export.csv").write_text(CANVAS.format(*[""] * 4).replace("Echo", "Stage 1: echo"))
+    assert "for 'Stage 1: echo (7)'" in grade()
