@@ -1,7 +1,8 @@
 """What an earlier labkit has stored opens whole, and what cannot be read is reported and kept.
 
-Commit 8fe972bee wrote the samples, except for `course.fingerprint`, `disk-frozendict` and the
-`PassedStep` with a version, which are newer. Never change a sample: add one, and migrate.
+Commit 8fe972bee wrote the samples, except for `course.fingerprint`, `disk-frozendict`,
+`record.json` and the `PassedStep` with a version, which are newer. Never change a sample: add one,
+and migrate.
 """
 
 import importlib
@@ -35,6 +36,7 @@ from labkit.course.updates.state import STATE
 from labkit.course.updates.transaction import JOURNAL, roll_back
 from labkit.engine.trace import trace_file
 from labkit.errors import LabkitError
+from labkit.grade.results.record import read_record
 from labkit.grade.results.reports import read_marks
 from labkit.site.browser.updating import plan_update
 from tests.course.updates import handouts
@@ -156,6 +158,18 @@ def test_marks_open_with_the_seeds_of_their_key() -> None:
     assert opened == {name: stored.get(name, []) for name in opened}
     assert recorded_seeds(file).secret("history-golf") == mark.secret
     assert Seeds(read_key(KEY)).secret("history-golf") == mark.secret
+
+
+def test_a_gradings_record_opens_whole() -> None:
+    record = read_record(SAMPLES)  # It refuses a file with anything that it would not keep.
+    ann = record.attempts["101"].attempt
+    assert "class Replica" in ann.first.notebook["cells"][0]["source"]
+    assert ann.first.texts == {"why": "A crash erases the attributes."}
+    assert [each.points for each in record.attempts.values()] == ["10 of 10", "10 of 10", "4 of 10"]
+    column = record.columns["canvas"]
+    assert column.header == "first (55)" and column.written.date().isoformat() == "2027-01-09"
+    marks = [(each.value, each.is_late) for each in column.marks["102"]]
+    assert marks == [("8", False), ("20", True)]
 
 
 @pytest.mark.parametrize(("start", "newline"), [(b"", b"\n"), (b"\xef\xbb\xbf", b"\r\n")])
