@@ -6,9 +6,10 @@ from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 
-from labkit.catalog import Course
-from labkit.cli.summary import MAX_LISTED_STUDENTS
+from labkit.catalog import Course, Lab, UnitAssignment
+from labkit.cli.summary import MAX_LISTED_STUDENTS, print_line
 from labkit.course.files.stored import UnreadableFile
+from labkit.course.files.versions import MarkVersion, is_same_series, mark_version
 from labkit.errors import LabkitError
 from labkit.grade.grades import UNUSABLE, digest_of
 from labkit.grade.results import columns, kept_work, reports, upload
@@ -185,6 +186,45 @@ def _listing(students: Sequence[str]) -> str:
     if len(students) > MAX_LISTED_STUDENTS:
         lines.append(f"... and {len(students) - MAX_LISTED_STUDENTS} more")
     return "\n".join(f"  {line}" for line in lines)
+
+
+def other_conditions_warning(
+    earlier_marks: Path, assignment: Lab | UnitAssignment, secret: str
+) -> str:
+    """Return a warning if a `grades.json` was made with another key or minor release, or else "".
+
+    That happens in a course that has changed over, or was never locked.
+    """
+    judged = _judged_marks(earlier_marks)
+    builds = {MarkVersion.parse(mark.version).labkit for mark in judged}
+    changes = [f"labkit {build}" for build in sorted(builds) if not is_same_series(build)]
+    has_secret_runs = isinstance(assignment, Lab)
+    if has_secret_runs and any(mark.secret not in ("", secret) for mark in judged):
+        changes.append("another key")
+    if not changes:
+        return ""
+    return (
+        f"the earlier marks in {earlier_marks} were made with {' and '.join(changes)}, so the same "
+        "work may now get another mark. Make sure that you have your class's labkit and key"
+    )
+
+
+def announce_changed_checks(earlier_marks: Path, assignment: Lab | UnitAssignment) -> None:
+    """Say so if the marks in a `grades.json` were made with other checks."""
+    versions = {MarkVersion.parse(mark.version).lab for mark in _judged_marks(earlier_marks)}
+    if versions - {MarkVersion.parse(mark_version(assignment.name)).lab}:
+        print_line(f"The checks have changed since {earlier_marks}, so marks can rise or fall.")
+
+
+def _judged_marks(file: Path) -> list[RecordedMark]:
+    """Return the marks in a `grades.json` that have a valid version."""
+    try:
+        marks = [mark for mark in reports.read_marks(file) if mark.version]
+        for mark in marks:
+            MarkVersion.parse(mark.version)
+    except LabkitError:
+        return []  # A file that this command would overwrite has been refused, or is kept aside.
+    return marks
 
 
 def keep_aside(folder: Path) -> Path | None:

@@ -8,9 +8,12 @@ from typing import Any
 import click
 
 from labkit.engine.trace.descriptions import count_of
-from labkit.grade.results.marks import DRAFT_ADVICE, FEEDBACK, Mark, left_out_of_zip
+from labkit.grade.grades import MISSING
+from labkit.grade.results import reports
+from labkit.grade.results.marks import DRAFT_ADVICE, FEEDBACK, Mark, count_statuses, left_out_of_zip
 from labkit.grade.results.record import RECORD
 from labkit.grade.results.upload import DIFFERING, UPLOAD, Sheets
+from labkit.grade.results.written import WRITTEN
 from labkit.grade.submissions.roster import Roster
 from labkit.grade.submissions.sheets import CONTROL_CHARACTERS
 
@@ -52,13 +55,51 @@ def print_list(title: str, lines: Sequence[str]) -> None:
         print_line("    ... and more, in review.html")
 
 
-def print_drafts(marks: Sequence[Mark]) -> None:
+def print_marks(title: str, marks: Sequence[Mark], unassigned: Sequence[str]) -> None:
+    """Sum up an assignment's marks, and list what needs a person."""
+    print_line(f"{title}: {count_statuses(marks)}", bold=True)
+    for mark in marks:
+        if mark.submission and mark.submission.source and mark.score is not None:
+            points = f"{mark.score:g} of {mark.verdict.max:g}"
+            print_line(f"  {mark.label}: {points}, for {mark.submission.source}")
+
+    # The list may be cut short, so those who get no mark come first.
+    reviewed = sorted(marks, key=lambda mark: mark.score is not None)
+    review_lines = [f"{mark.label}: {'; '.join(mark.review)}" for mark in reviewed if mark.review]
+    for mark in marks:
+        for other, share in mark.similar_to.items():
+            if mark.label < other:  # Both marks record the pair.
+                review_lines.append(f"{mark.label} and {other}: {share:.0%} of the code in common")
+    print_list("to review", review_lines)
+    print_list("late, without any deduction here", [mark.label for mark in marks if mark.late])
+    _print_drafts(marks)
+    _print_kept_work(marks)
+    missing = [mark.label for mark in marks if mark.status == MISSING]
+    print_list("missing, and so without a mark", missing)
+    print_list("files without a student, which were not graded", unassigned)
+
+
+def print_reports(folder: Path, *, is_single: bool) -> None:
+    """Say where the reports are, which may be about a single student."""
+    print_line(f"Marks: {folder / reports.GRADES_CSV}")
+    print_line(f"Review: {folder / reports.REVIEW}")
+    if (folder / WRITTEN).is_file():
+        print_line(f"Written answers: {folder / WRITTEN}")
+    if is_single:
+        print_line(
+            "The class's files are unchanged. To include this work, give it after the download."
+        )
+    else:
+        print_line(f"For the projector, without names: {folder / reports.OVERVIEW}")
+
+
+def _print_drafts(marks: Sequence[Mark]) -> None:
     """List the drafts by themselves, because the list of marks to review may be cut short."""
     drafts = [mark.label for mark in marks if DRAFT_ADVICE in mark.findings]
     print_list("drafts, which are graded although they were not submitted", drafts)
 
 
-def print_kept_work(marks: Sequence[Mark]) -> None:
+def _print_kept_work(marks: Sequence[Mark]) -> None:
     """List those whose earlier answer counts, because the list to review may be cut short."""
     held = [mark.label for mark in marks if mark.is_held]
     print_list("changed answers that do not count, because they came beside a later lab", held)
