@@ -87,7 +87,7 @@ def refuse_other_column(earlier: Earlier, export: upload.Export | None) -> None:
         )
     raise LabkitError(
         f"nothing was graded: {problem}. Their reports would be lost.\n"
-        "To grade a checkpoint, give its last stage with --stage.\n"
+        "A checkpoint needs --stage with its last stage, and the whole lab needs no --stage.\n"
         "To grade the lab for a second assignment, give that its own folder with --out.\n"
         "If the first assignment was the wrong one, add --replace. It keeps the present reports "
         f"in {earlier.folder / REPLACED}."

@@ -148,10 +148,11 @@ def print_sheets(folder: Path, sheets: Sheets | None) -> None:
         for difference in sheets.differences:
             print_line(f"    {difference}")
         print_line("  Delete from that file the rows that should not change, and upload it.")
+        print_line("  The students' feedback shows labkit's mark, even where you keep another.")
     roster = sheets.roster
     if sheets.staleness:
-        print_line(f"  These marks are unchanged, but {sheets.staleness}.")
-        print_line("  Before you upload them a second time, export again and repeat the command.")
+        print_line(f"  What is listed here has not changed, but {sheets.staleness}.")
+        print_line("  If marks may have been entered since, export again before you upload.")
     else:
         print_line(
             f"  If marks were entered after you exported {roster.name}, export it again first."

@@ -151,12 +151,11 @@ class Mark:
     def review(self) -> list[str]:
         """The reasons why a person should look at this mark."""
         verdict = self.verdict
-        reasons = list(self.findings)
-        if self.passed_over:
-            reasons.append(self.passed_over)
+        reasons = [self.passed_over] if self.passed_over else []
         if self.is_held:
             student = shlex.quote(self.student)
             reasons.append(f"to accept it, add `FILE --student {student}` to your command")
+        reasons += self.findings
         if verdict.internals:
             uses = ", ".join(verdict.internals)
             reasons.append(f"the code touches the internals of labkit or Python: {uses}")

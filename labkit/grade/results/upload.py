@@ -180,7 +180,7 @@ def _facts(old: str, new: OwnMark, own: Sequence[OwnMark]) -> str:
 
     facts = [] if shown else [f"labkit's record does not show the {old} as its own"]
     if earlier is not None:
-        facts.append(f"labkit gave {earlier.value} for {_file_of(earlier)}")
+        facts.append(f"labkit wrote {earlier.value} for {_file_of(earlier)}")
     if earlier is None:
         facts.append(f"{new.value} is for {_file_of(new)}")
     elif earlier.digest == new.digest and earlier.is_late == new.is_late:

@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgspec
 
 from labkit.course.notebook.hand_in import progress_in
-from labkit.grade.grades import digest_of
+from labkit.grade.grades import WrittenAnswer, digest_of
 from labkit.grade.submissions.attempts import Answer, Attempt
 
 
@@ -76,6 +76,10 @@ def kept_attempt(
 
 def with_texts_of(attempt: Attempt, other: Attempt) -> Attempt:
     """Return an attempt with the written answers that only the other one has."""
-    texts = other.first.written
+    texts = {}
+    for name, written in other.first.written.items():
+        is_namesake = written.file in attempt.paths  # In Moodle, a new upload has the old path.
+        file = f"another hand-in's {written.file}" if is_namesake else written.file
+        texts[name] = WrittenAnswer(written.text, file)
     answers = [replace(each, written=texts | each.written) for each in attempt.answers]
     return replace(attempt, answers=answers)

@@ -138,7 +138,7 @@ def test_after_a_correction_labkits_own_marks_are_told_from_an_assistants() -> N
     export(ann=8, bo=5, cy=4)
     correct_the_lab()
     for said in (grade(), grade()):
-        assert "5 as its own; labkit gave 6 for the late bo_LATE_2_12_x.ipynb" in said
+        assert "5 as its own; labkit wrote 6 for the late bo_LATE_2_12_x.ipynb" in said
         assert "; 8 is for the same file, unchanged)" in said
         assert sheet() == {"Ann": "8", "Cy": "6"}
 

@@ -63,7 +63,7 @@ def test_a_mark_that_rises_replaces_labkits_own_but_not_an_assistants() -> None:
     download({"ann_1_21_x.ipynb": 4, "bo_2_22_x.ipynb": 4, "cy_3_23_x.ipynb": 2})
     said = grade()
     assert (sheet(), sheet("differing.csv")) == ({"Bo": "8"}, {"Ann": "8", "Cy": "4"})
-    facts = "gave 6 for cy_3_13_x.ipynb; 4 is for cy_3_23_x.ipynb"
+    facts = "wrote 6 for cy_3_13_x.ipynb; 4 is for cy_3_23_x.ipynb"
     assert facts in said and facts in text_of(FOLDER / "review.html")
 
 
@@ -75,7 +75,7 @@ def test_an_assistant_may_go_back_to_a_mark_that_labkit_once_gave() -> None:
         grade()
     export(ann=2)
     download({"ann_1_11_x.ipynb": 4})
-    assert "does not show the 2 as its own; labkit gave 4" in grade()
+    assert "does not show the 2 as its own; labkit wrote 4" in grade()
     assert not (FOLDER / "upload.csv").exists()
 
 
@@ -87,7 +87,7 @@ def test_late_work_does_not_replace_punctual_work_unseen(score: int, mark: str) 
     download({"ann_LATE_1_20_x.ipynb": 2})
     grade()
     download({"ann_LATE_1_21_x.ipynb": score})
-    assert f"gave 4 for ann_1_11_x.ipynb; {mark} is for the late ann_LATE_1_21_x" in grade()
+    assert f"wrote 4 for ann_1_11_x.ipynb; {mark} is for the late ann_LATE_1_21_x" in grade()
     assert sheet("differing.csv") == {"Ann": mark}
 
 
@@ -107,7 +107,7 @@ def test_a_stale_export_keeps_an_upload_that_would_not_change_and_gives_no_other
     age("export.csv", days=1)
     grade()
     upload = (FOLDER / "upload.csv").read_bytes()
-    assert "These marks are unchanged" in grade()
+    assert "has not changed, but" in grade()
     assert (FOLDER / "upload.csv").read_bytes() == upload
 
     correct_the_lab()
@@ -256,14 +256,17 @@ def test_a_member_who_keeps_an_earlier_answer_does_not_replace_the_groups_feedba
         assert name.startswith("Blue_2") and b"<strong>0</strong>" in archive.read(name)
 
 
-def test_a_written_answer_may_come_from_an_earlier_download() -> None:
+@pytest.mark.parametrize(
+    ("path", "origin"), [("ann/y.py", "ann/x.py"), ("ann/x.py", "another hand-in's ann/x.py")]
+)
+def test_a_written_answer_may_come_from_an_earlier_download(path: str, origin: str) -> None:
     code = "# labkit lab: echo\nclass Echo(Node): pass\n"
     Path("in.zip").write_bytes(zipped({"ann/x.py": f"{code}# written: why\n# Because.".encode()}))
-    Path("late.zip").write_bytes(zipped({"ann/y.py": code.encode()}))
+    Path("late.zip").write_bytes(zipped({path: code.encode()}))
     collection = collect([Path("in.zip"), Path("late.zip")], current_course())
     counting = collection.attempts["ann"].first
-    assert counting.submission.file == "ann/y.py"
-    assert counting.written == {"why": WrittenAnswer("Because.", "ann/x.py")}
+    assert counting.submission.file == path
+    assert counting.written == {"why": WrittenAnswer("Because.", origin)}
 
 
 def test_an_archive_beside_an_unchanged_answer_costs_no_mark() -> None:
@@ -303,7 +306,7 @@ def test_a_wrong_download_is_undone_as_the_summary_says() -> None:
     hand_in({"ann_1_12_x.ipynb": nb("0", "echo")})
     assert f"move {RECORD} away, and add --replace" in grade()
     (FOLDER / RECORD).unlink()
-    assert "labkit gave 8 for ann_1_11_x.ipynb" in grade("in.zip --replace")
+    assert "labkit wrote 8 for ann_1_11_x.ipynb" in grade("in.zip --replace")
     assert sheet("differing.csv") == {"Ann": "0"}
 
 
