@@ -104,12 +104,16 @@ def refuse_lost_work(earlier: Earlier, collection: Collection, roster: Roster | 
         if not mark.submission or mark.status == UNUSABLE:
             continue
         attempt = _attempt_of(mark, collection, roster)
+        counted = earlier.record.attempts.get(mark.student)
+        recorded = counted.attempt if counted else None
         if mark.source:  # The download may still have the work that this file has replaced.
-            if attempt is None or not _has_given_file(attempt, mark, earlier.record):
+            if attempt is None or not _has_given_file(attempt, recorded):
                 lost_work.append(f"{mark.label}, who was graded for {mark.source}")
         elif attempt is None and mark.submission not in downloaded_files:
             lost_work.append(mark.label)
-        elif attempt is not None and _has_only_replaced_work(attempt, mark):
+        elif attempt is None and _has_left_group(mark, recorded, roster):
+            lost_work.append(f"{mark.label}, whom the roster no longer lists in their group")
+        elif attempt is not None and _has_only_replaced_work(attempt, mark, recorded):
             lost_work.append(f"{mark.label}, who was graded for the later {mark.submission}")
     if not lost_work:
         return
@@ -122,17 +126,24 @@ def refuse_lost_work(earlier: Earlier, collection: Collection, roster: Roster | 
     )
 
 
-def _has_only_replaced_work(attempt: Attempt, mark: RecordedMark) -> bool:
+def _has_only_replaced_work(attempt: Attempt, mark: RecordedMark, recorded: Attempt | None) -> bool:
     """Return whether a later download had replaced all of these answers when a mark was made."""
+    if recorded is not None and attempt.work < recorded.work:
+        return False  # The recorded answer goes on counting.
     return all(digest_of(answer.notebook) in mark.replaced_digests for answer in attempt.answers)
 
 
-def _has_given_file(attempt: Attempt, mark: RecordedMark, record: Record) -> bool:
+def _has_given_file(attempt: Attempt, recorded: Attempt | None) -> bool:
     """Return whether a file is given by itself again, or the download has the same work."""
     if attempt.first.submission.source:
         return True
-    counted = record.attempts.get(mark.student)
-    return counted is not None and not changed_file(counted.attempt, attempt)
+    return recorded is not None and not changed_file(recorded, attempt)
+
+
+def _has_left_group(mark: RecordedMark, recorded: Attempt | None, roster: Roster | None) -> bool:
+    """Return whether a student who now has no work was graded with a group, and is still listed."""
+    is_listed = roster is not None and mark.student in roster.by_id
+    return is_listed and recorded is not None and bool(recorded.first.submission.group)
 
 
 def _attempt_of(

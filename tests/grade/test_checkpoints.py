@@ -106,6 +106,11 @@ def test_a_checkpoint_and_the_whole_lab_never_take_each_others_column() -> None:
     assert "for 'Lab 1: echo (7)'" in grade("--key", "moved.key")
 
 
+def test_the_whole_lab_does_not_take_a_column_that_names_a_stage() -> None:
+    Path("export.csv").write_text(EXPORT.replace("Lab 1: echo", "Project"))
+    assert "A checkpoint needs --stage" in grade(status=2)
+
+
 @pytest.mark.parametrize(
     ("stage", "reason"), [("1", "no points in stage 1"), ("4", "give a number from 1 to 3")]
 )

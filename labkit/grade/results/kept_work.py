@@ -16,6 +16,7 @@ from labkit.grade.submissions.precedence import (
     kept_attempt,
     stray_file_reason,
     with_texts_of,
+    without_new_refusal,
 )
 from labkit.grade.submissions.roster import Roster
 
@@ -59,7 +60,11 @@ def with_kept_work(
     later_labs = [] if replaces else labs_after(course, collection.lab)
     attempts = dict(collection.attempts)
     for student in attempts.keys() & counted.keys():
-        attempts[student] = _counting(attempts[student], counted[student].attempt, later_labs)
+        earlier = counted[student].attempt
+        attempt = _counting(attempts[student], earlier, later_labs)
+        # After a wrong download or a wrong --student, the earlier texts are somebody else's.
+        keeps_texts = not (replaces or earlier.first.submission.source)
+        attempts[student] = with_texts_of(attempt, earlier) if keeps_texts else attempt
     return replace(collection, attempts=attempts)
 
 
@@ -69,6 +74,7 @@ def _counting(attempt: Attempt, earlier: Attempt, later_labs: Sequence[str]) -> 
         answer.submission.student = submission.student
         answer.submission.name = submission.name
 
+    attempt = without_new_refusal(attempt, earlier)
     labs = " and ".join(later_answers(attempt, later_labs))
     if reason := stray_file_reason(attempt, earlier):
         kept = kept_attempt(earlier, attempt, reason)
@@ -78,7 +84,7 @@ def _counting(attempt: Attempt, earlier: Attempt, later_labs: Sequence[str]) -> 
         return kept_attempt(earlier, attempt, reason, is_held=True)
     if labs and changed_file(earlier, attempt):  # The file that was the best may be gone.
         return kept_attempt(earlier, attempt, reason="")
-    return with_texts_of(attempt, earlier)
+    return attempt
 
 
 def later_answers(attempt: Attempt, later_labs: Sequence[str]) -> list[str]:

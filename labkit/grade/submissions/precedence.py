@@ -11,6 +11,7 @@ from labkit.grade.submissions.attempts import Answer, Attempt
 
 def counting_attempt(later: Attempt, earlier: Attempt) -> Attempt:
     """Return the attempt that counts, of those in two arguments of one command."""
+    later = without_new_refusal(later, earlier)
     if reason := stray_file_reason(later, earlier):
         return with_texts_of(kept_attempt(earlier, later, reason), later)
 
@@ -34,28 +35,39 @@ def counting_attempt(later: Attempt, earlier: Attempt) -> Attempt:
 
 
 def stray_file_reason(later: Attempt, earlier: Attempt) -> str:
-    """Say why all that is new in the later attempt is no answer, or return "" if it may count."""
-    if later.work < earlier.work:
-        stray = later.first.submission
-        problem = stray.error or "it has no answer"
-        return f"the later {stray.source or stray.file} does not count: {problem}"
-    if later.refusal and not earlier.refusal and not changed_file(later, earlier):
-        return f"the answer is unchanged, and the later {later.refusal}"
-    return ""
+    """Say why the later attempt must not replace the earlier one, or return "" if it may."""
+    if later.work >= earlier.work:
+        return ""
+    stray = later.first.submission
+    problem = stray.error or "it has no answer"
+    return f"the later {stray.source or stray.file} does not count: {problem}"
+
+
+def without_new_refusal(later: Attempt, earlier: Attempt) -> Attempt:
+    """Keep a file that labkit does not open from withholding the mark of an unchanged program."""
+    known_work = [_work_in(answer) for answer in earlier.answers]
+    is_unchanged = all(_work_in(answer) in known_work for answer in later.answers)
+    if later.refusal and is_unchanged and not earlier.refusal:
+        return replace(later, refusal="", damage=[later.refusal, *later.damage])
+    return later
 
 
 def changed_file(attempt: Attempt, other: Attempt) -> str:
-    """Return a file of an attempt whose work the other attempt lacks, or "" if there is none."""
+    """Return a file of an attempt whose work or text the other lacks, or "" if there is none."""
     for answer in attempt.answers:
         is_known = any(
-            answer.notebook["cells"] == each.notebook["cells"]
-            and progress_in(answer.notebook) == progress_in(each.notebook)
-            and answer.texts.items() <= each.texts.items()
+            _work_in(answer) == _work_in(each) and answer.texts.items() <= each.texts.items()
             for each in other.answers
         )
         if not is_known:
             return answer.submission.file
     return ""
+
+
+def _work_in(answer: Answer) -> tuple[list[str], str | None]:
+    """Return all that can earn points in a file: its code, and its progress in units."""
+    sources = [cell["source"] for cell in answer.notebook["cells"] if cell["source"]]
+    return sources, progress_in(answer.notebook)
 
 
 def kept_attempt(
@@ -64,9 +76,10 @@ def kept_attempt(
     """Return the earlier attempt as the one that counts, with the reason why the later does not."""
 
     def with_place_for_feedback(answer: Answer) -> Answer:
-        # The student may have left their earlier group, which would get this feedback.
-        earlier_place = "" if answer.submission.group else answer.submission.feedback
-        feedback = earlier_place or later.first.submission.feedback
+        new = later.first.submission
+        feedback = new.feedback or answer.submission.feedback
+        if new.group != answer.submission.group:
+            feedback = ""  # Either group's place would show the work to other students.
         submission = msgspec.structs.replace(answer.submission, feedback=feedback)
         return replace(answer, submission=submission)
 

@@ -247,15 +247,17 @@ class Roster:
         wanted: str | None = None,
         *,
         stage: int | None = None,
+        has_stages: bool = False,
         course_names: Collection[str] = (),
         taken: Collection[str] = (),
     ) -> str:
         """Return the header of the column for the marks of a lab, or of its checkpoint at a stage.
 
-        In Canvas, this is the `wanted` one, or else the one whose title names the lab, and also
-        "stage N" for a checkpoint. A title that also names another of the `course_names` may be
-        that assignment's, as "unit-paxos" is for the lab "paxos". The columns whose numbers are
-        `taken` have the lab's other marks. A plain table need not have the column yet.
+        In Canvas, this is the `wanted` one, or else the one whose title names the lab. If the lab
+        `has_stages`, a title with "stage N" is for that checkpoint alone. A title that also names
+        another of the `course_names` may be that assignment's, as "unit-paxos" is for the lab
+        "paxos". The columns whose numbers are `taken` have the lab's other marks. A plain table
+        need not have the column yet.
 
         Raises:
             LabkitError: The name matches none or several of Canvas's assignments. Canvas would
@@ -280,8 +282,8 @@ class Roster:
                 if not any(other in titles[header] for other in others)
                 and canvas_number(header) not in taken
             ]
-            stages = {each: _stage_in(titles[each].replace(phrase, " ", 1)) for each in matches}
-            if stage is not None or None in stages.values():  # A whole lab may be "Stage 1" too.
+            if has_stages:
+                stages = {each: _stage_in(titles[each].replace(phrase, " ", 1)) for each in matches}
                 matches = [header for header in matches if stages[header] == stage]
         matches = [header for header in matches if titles[header] == phrase] or matches
         if wanted in titles:
@@ -294,9 +296,10 @@ class Roster:
                 f"{self.name} has no assignments. Create one for {name}, and export again."
             )
         choices = ", ".join(map(repr, matches or titles))
+        advice = " A checkpoint needs --stage." if has_stages and stage is None else ""
         raise LabkitError(
             f"Which column of {self.name} is for {name}? Name one with --column: {choices}. If "
-            "none is, create the assignment in Canvas, and export again."
+            f"none is, create the assignment in Canvas, and export again.{advice}"
         )
 
     def numbered_column(self, wanted_number: str) -> str | None:

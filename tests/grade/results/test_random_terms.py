@@ -182,7 +182,10 @@ class Term:
             assert f"{earned[student]:g} of {POINTS[desk.column]:g} points" in page
             assert f"Graded from {counted.path}" in page
             with zipfile.ZipFile(Path(desk.out, "echo/feedback.zip")) as archive:
-                assert counted.path.replace("work", "feedback") in archive.namelist()
+                names = [
+                    name.removeprefix("s_LATE").removeprefix("s") for name in archive.namelist()
+                ]
+                assert any(name.startswith(f"_{student}_") for name in names)
         return earned
 
     def check_sheets(

@@ -1,5 +1,6 @@
 """What `labkit grade` does with the record of its earlier commands."""
 
+import json
 import os
 import shutil
 import time
@@ -10,7 +11,7 @@ import pytest
 
 from labkit.catalog import current_course
 from labkit.grade.grades import WrittenAnswer
-from labkit.grade.results.record import RECORD
+from labkit.grade.results.record import RECORD, read_record
 from labkit.grade.submissions.collect import collect
 from labkit.grade.submissions.returned import FEEDBACK_NOTICE
 from tests.grade.results.test_marks import (
@@ -235,25 +236,49 @@ def test_an_unreadable_record_is_reported_and_kept(content: bytes) -> None:
     assert (FOLDER / "replaced/1" / RECORD).read_bytes() == content
 
 
-def test_a_member_who_keeps_an_earlier_answer_does_not_replace_the_groups_feedback() -> None:
-    def grade_groups(ann: str, files: dict[str, bytes]) -> str:
-        Path("export.csv").write_text(
-            "Identifier,Full name,Status,Group,Grade,Maximum Grade\n"
-            f"Participant 7,Ann Lee,Submitted,{ann},,8.00\n"
-            "Participant 8,Bo Li,Submitted,Blue,,8.00\n"
-        )
-        paths = {f"{group}_assignsubmission_file/x.ipynb": each for group, each in files.items()}
-        Path("in.zip").write_bytes(zipped(paths))
-        return grade()
-
-    grade_groups("Red", {"Red_1": answer(4)})
-    assert "send them yourself (1):\n    Ann Lee" in grade_groups(
-        "Blue", {"Blue_2": nb("0", "echo")}
+def grade_groups(ann: str, files: dict[str, bytes], status: int = 0) -> str:
+    Path("export.csv").write_text(
+        "Identifier,Full name,Status,Group,Grade,Maximum Grade\n"
+        f"Participant 7,Ann Lee,Submitted,{ann},,8.00\n"
+        "Participant 8,Bo Li,Submitted,Blue,,8.00\n"
+        "Participant 9,Cy Young,Submitted,Red,,8.00\n"
     )
-    assert table("score") == ["4", "0"]
+    paths = {f"{group}_assignsubmission_file/x.ipynb": each for group, each in files.items()}
+    Path("in.zip").write_bytes(zipped(paths))
+    return grade(status=status)
+
+
+@pytest.mark.parametrize("blue", [{}, {"Blue_2": answer(0)}])
+def test_a_member_who_keeps_an_earlier_answer_does_not_replace_the_groups_feedback(blue) -> None:
+    grade_groups("Red", {"Red_1": answer(4)} | blue)
+    said = grade_groups("Blue", {"Red_1": answer(4), "Blue_2": nb("0", "echo")})
+    assert "send them yourself (1):\n    Ann Lee" in said
+    assert table("score") == ["4", "0", "4"]
     with zipfile.ZipFile(FOLDER / "feedback.zip") as archive:
-        (name,) = archive.namelist()
-        assert name.startswith("Blue_2") and b"<strong>0</strong>" in archive.read(name)
+        assert b"<strong>0</strong>" in archive.read("Blue_2_assignsubmission_file/feedback.html")
+
+
+def test_a_student_who_has_left_their_group_does_not_lose_their_mark() -> None:
+    grade_groups("Red", {"Red_1": answer(4)})
+    assert "no longer lists in their group" in grade_groups("Blue", {"Red_1": answer(4)}, status=2)
+
+
+def test_a_stray_file_after_two_downloads_is_no_lost_work() -> None:
+    hand_in({"ann_1_11_a.pdf": b"%PDF"})
+    hand_in({"ann_1_21_x.ipynb": answer(3)}, "late.zip")
+    grade("in.zip late.zip")
+    hand_in({"ann_1_31_b.pdf": b"%PDF"})
+    grade()
+    assert sheet()["Ann"] == "6"
+
+
+def test_the_text_of_a_file_for_the_wrong_student_is_dropped() -> None:
+    notebook = json.loads(answer(3))
+    notebook["cells"].append({"cell_type": "markdown", "source": "<!-- written: why -->\nBo's."})
+    for content, texts in ((json.dumps(notebook).encode(), {"why": "Bo's."}), (answer(2), {})):
+        Path("given.ipynb").write_bytes(content)
+        grade("in.zip given.ipynb --student 1")
+        assert read_record(FOLDER).attempts["1"].attempt.first.texts == texts
 
 
 @pytest.mark.parametrize(
@@ -272,7 +297,10 @@ def test_a_written_answer_may_come_from_an_earlier_download(path: str, origin: s
 def test_an_archive_beside_an_unchanged_answer_costs_no_mark() -> None:
     hand_in({"ann_1_11_x.ipynb": answer(3)})
     grade()
-    hand_in({"ann_1_21_x.ipynb": answer(3), "ann_1_22_report.rar": STRAY_FILES["work.rar"]})
+    notebook = json.loads(answer(3))
+    notebook["cells"].append({"cell_type": "markdown", "source": "<!-- written: why -->\nNew."})
+    with_text = json.dumps(notebook).encode()
+    hand_in({"ann_1_21_x.ipynb": with_text, "ann_1_22_report.rar": STRAY_FILES["work.rar"]})
     for _ in range(2):
         assert "report.rar was not read" in grade()
         assert sheet()["Ann"] == "6"
