@@ -97,13 +97,13 @@ def wrong(condition: str, answer: int = -9) -> str:
     )
 
 
-def course(folder: Path, checks: str = CHECKS, text: str = "") -> None:
+def course(folder: Path, checks: str | None = None, text: str = "") -> None:
     """Write the course into `folder`, and make it the current one."""
     (folder / "course.toml").write_text('[[labs]]\nname = "echo"\n')
     lab = use_course(folder).lab("echo")
     for path in (lab.folder, lab.solved.parent):
         path.mkdir(parents=True)
-    (lab.folder / "checks.py").write_text(checks)
+    (lab.folder / "checks.py").write_text(checks or CHECKS)
     cells = [
         new_code_cell(source.strip(), id=role, metadata={"labkit": {"role": role}})
         for role, source in (

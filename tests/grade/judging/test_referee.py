@@ -101,7 +101,7 @@ def test_long_runs_cut_the_search_short_at_no_cost(monkeypatch: pytest.MonkeyPat
 def few_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make it cheap to replace the search. The secret strict runs then ask for 100 to 103."""
     monkeypatch.setattr(referee, "EXTRA_RUNS_FACTOR", 0)
-    monkeypatch.setattr(grader, "load", lambda name: load(name).limited(FEW_RUNS))
+    monkeypatch.setattr(grader, "load_up_to", lambda name, stage: load(name).limited(FEW_RUNS))
 
 
 @pytest.mark.usefixtures("few_runs")
