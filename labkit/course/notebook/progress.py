@@ -17,6 +17,7 @@ import hashlib
 import os
 import re
 import sys
+import threading
 import time
 import uuid
 from collections.abc import Container, Iterable
@@ -127,6 +128,8 @@ _RECORD_FILE = re.compile(r"\w+-[0-9a-f]{16}\.json")  # as `_file_name` makes th
 _NOT_WORK = ("ChosenPlan-", "Notices-")
 # The changes that could not be written, by folder and file name. None stands for a deletion.
 _unsaved: dict[tuple[Path | None, str], Record | None] = {}
+# Threads that save different records all write the plan first, and all change `_unsaved`.
+_lock = threading.RLock()
 # The unwritable folders that the learner has already been warned about.
 _warned_folders: set[Path] = set()
 # The unreadable files that the learner has already been warned about.
@@ -150,8 +153,9 @@ def save(record: Record) -> str:
     Returns:
         A warning for the learner the first time that this fails, and otherwise "".
     """
-    warning = _record_plan_before(_file_name(type(record), record.name, record.key))
-    return _write(record) or warning
+    with _lock:
+        warning = _record_plan_before(_file_name(type(record), record.name, record.key))
+        return _write(record) or warning
 
 
 def _record_plan_before(changed_file: str) -> str:
@@ -240,7 +244,8 @@ def load_all[R: Record](kind: type[R]) -> list[R]:
 
 def _file_names(folder: Path | None) -> list[str]:
     """List the files in the folder of the records, and those that could not be written there."""
-    file_names = {name for unsaved_folder, name in _unsaved if unsaved_folder == folder}
+    with _lock:
+        file_names = {name for unsaved_folder, name in _unsaved if unsaved_folder == folder}
     if folder is not None:
         with suppress(OSError):
             file_names.update(os.listdir(folder))
@@ -264,14 +269,15 @@ def delete(kind: type[Record], name: str, key: str = "") -> None:
     """Delete a record, if it exists. In a read-only folder it is hidden until the kernel stops."""
     folder = _folder()
     file_name = _file_name(kind, name, key)
-    if warning := _record_plan_before(file_name):
-        print(warning)
-    _unsaved[folder, file_name] = None
-    if folder is not None:
-        with suppress(OSError):
-            _keep_if_unreadable(kind, folder / file_name)
-            (folder / file_name).unlink(missing_ok=True)
-            del _unsaved[folder, file_name]
+    with _lock:
+        if warning := _record_plan_before(file_name):
+            print(warning)
+        _unsaved[folder, file_name] = None
+        if folder is not None:
+            with suppress(OSError):
+                _keep_if_unreadable(kind, folder / file_name)
+                (folder / file_name).unlink(missing_ok=True)
+                del _unsaved[folder, file_name]
 
 
 def is_kept() -> bool:
