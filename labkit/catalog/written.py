@@ -11,12 +11,13 @@ from typing import Any
 from labkit.catalog import cells
 
 PLACEHOLDER = "Write your answer here."
+_HOW_TO_EDIT = "Double-click this cell to edit it."  # No other task asks a student to edit text.
 MAX_NAME_LENGTH = 40  # A cell's id has at most 64 characters.
 # It begins with a letter, so that a comment such as "# Written: 2027-01-09" names no question.
 NAME = rf"[A-Za-z][A-Za-z0-9_-]{{0,{MAX_NAME_LENGTH - 1}}}"
 MARK = re.compile(rf"<!-- *written[ :]+({NAME}) *-->", re.IGNORECASE)
 _MARK_ON_ITS_LINE = re.compile(rf"^[ \t]*{MARK.pattern}", re.IGNORECASE | re.MULTILINE)
-_PLACEHOLDER = re.compile(rf"\*?{re.escape(PLACEHOLDER)}\*?")
+_PLACEHOLDER = re.compile(rf"\*?({re.escape(PLACEHOLDER)}|{re.escape(_HOW_TO_EDIT)})\*?")
 _ID_PREFIX = "labkit-written-"
 
 
@@ -68,5 +69,5 @@ def blank_cell(name: str) -> dict[str, Any]:
         "cell_type": "markdown",
         "id": f"{_ID_PREFIX}{name}",
         "metadata": {"labkit": {"written": name}},
-        "source": f"{mark(name)}\n\n*{PLACEHOLDER}*",
+        "source": f"{mark(name)}\n\n*{PLACEHOLDER}* *{_HOW_TO_EDIT}*",
     }

@@ -82,8 +82,8 @@ def refuse_other_column(earlier: Earlier, export: upload.Export | None) -> None:
     problem = f"the marks in {earlier.folder} are for {column.header!r}, and not for {header!r}"
     if roster.kind == "moodle":
         problem = (
-            f"the marks in {earlier.folder} are for another assignment in Moodle than "
-            f"{roster.name}, whose participants have other numbers"
+            f"{roster.name} numbers its participants differently, so the marks in "
+            f"{earlier.folder} are for another assignment in Moodle"
         )
     raise LabkitError(
         f"nothing was graded: {problem}. Their reports would be lost.\n"

@@ -47,8 +47,8 @@ def continued_column(
 
     Args:
         of_class: What the record of the class says. It may be about another column.
-        single_folders: The reports on notebooks that were graded alone. They have records of
-            their own, of which the class's lacks the marks that were written after its sheets.
+        single_folders: The reports on notebooks that were graded alone. Their marks are added if
+            labkit has written them after the class's last sheets.
         roster: The roster.
         header: The column's header there.
     """
