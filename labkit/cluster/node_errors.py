@@ -31,8 +31,7 @@ class NodeErrors:
     call, or if the program has a gap that is still to be filled in, so that a notebook runs to its
     end before the learner has begun.
 
-    An exception that asyncio has hidden is printed as a warning, once. So is an attribute that is
-    costly to record.
+    An exception that asyncio has hidden is printed as a warning, once.
 
     Attributes:
         is_enabled: Whether exceptions are reported at all.
@@ -53,12 +52,6 @@ class NodeErrors:
         _close_unawaited_coroutines(error)
         if self.is_enabled and self._depth > 0:
             self._failures.append(_Failure(node=node, time=time, traceback=traceback, error=error))
-
-    def add_large_attribute(self, name: str, warning: str) -> None:
-        """Note a costly attribute. The warning cannot wait, because memory may run out first."""
-        warning = self._trace.large_attributes.setdefault(name, warning)
-        if self.is_enabled and self._depth > 0:
-            self._warn_once(warning)
 
     def __enter__(self) -> None:
         self._depth += 1

@@ -23,6 +23,7 @@ from types import ModuleType
 from typing import Any, NoReturn
 
 from labkit.engine.data.kinds import RawEvent
+from labkit.engine.data.large.transfer import PatchWriter
 from labkit.engine.trace.trace_file import line_of
 from labkit.errors import LabkitError
 from labkit.transport.runner import run
@@ -65,7 +66,7 @@ def _run_node(folder: Path, arguments: dict[str, Any], is_traced: bool) -> NoRet
             _load_programs(folder / "programs")[id],
             **arguments,
             data=folder / f"{id}.disk",
-            record=partial(_append_event, event_file) if is_traced else None,
+            record=partial(_append_event, event_file, PatchWriter()) if is_traced else None,
             status_file=folder / f"{id}.status",
         )
     except LabkitError as error:
@@ -88,16 +89,16 @@ def _load_programs(file: Path) -> Any:
     return programs
 
 
-def _append_event(file: int, event: RawEvent) -> None:
+def _append_event(file: int, patch_writer: PatchWriter, event: RawEvent) -> None:
     """Write an event with the time of a clock that all processes share, and a relative `due`."""
     own_time, kind, node, peer, id, due, data = event
     if kind in ("start", "crash"):  # The cluster records those itself.
         return
     values = (time.monotonic(), kind, node, peer, id, None if due is None else due - own_time)
-    line = line_of((*values, data))
+    line = line_of((*values, data), patch_writer)
     if kind == "send" and len(line) > MAX_RECORDED_BYTES:
-        line = line_of((*values, {"$": type(data).__name__}))
-    os.write(file, line.encode())  # One write, so that the lines of two nodes do not mix.
+        line = line_of((*values, {"$": type(data).__name__}), patch_writer)
+    os.write(file, line)  # One write, so that the lines of two nodes do not mix.
 
 
 if __name__ == "__main__":

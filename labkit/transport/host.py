@@ -14,11 +14,13 @@ import math
 import random
 import sys
 from collections.abc import Callable, Iterator
+from functools import cached_property
 from itertools import count
 from typing import Any
 
-from labkit.engine.data.changes import abbreviate
+from labkit.engine.data.changes import DiskRecorder
 from labkit.engine.data.kinds import RawEvent
+from labkit.engine.data.large.limit import Place
 from labkit.engine.data.sending import by_value
 from labkit.engine.runtime.arguments import checked_sender
 from labkit.engine.runtime.disk import Store
@@ -339,7 +341,15 @@ class Host:
             flush()
         changed = self.disk.sync()
         if changed and self._traced:
-            self.record((self.now, "disk", self.id, None, None, None, abbreviate(changed)))
+            data = self._disk_recorder.data(changed)
+            self.record((self.now, "disk", self.id, None, None, None, data))
+
+    @cached_property
+    def _disk_recorder(self) -> DiskRecorder:
+        def count(name: str, value_count: int) -> None:
+            self.time.loop.recording_limit.count(Place(self.id, name, is_on_disk=True), value_count)
+
+        return DiskRecorder(count)
 
     def failed(self, process: ProcessHandle, error: BaseException) -> None:
         self.traceback = process.traceback

@@ -22,6 +22,7 @@ from labkit.engine.data.records import field_names
 from labkit.engine.faults.faults import Fault
 from labkit.engine.network import latency
 from labkit.engine.stdlib.quiet import quietly
+from labkit.engine.trace.run_hash import run_hash
 from labkit.errors import LabkitError
 
 # The cell's name for its cluster. With "cluster", it would often replace the notebook's own.
@@ -60,7 +61,7 @@ def _repeats(cluster: Cluster, calls: str, values: Mapping[str, Any]) -> bool:
             exec(calls, namespace)
     except LabkitError:  # In a different run, a move may find its message or its timer missing.
         return False
-    return bool(namespace[VARIABLE].trace.digest() == cluster.trace.digest())
+    return run_hash(namespace[VARIABLE].trace) == run_hash(cluster.trace)
 
 
 class _Calls:

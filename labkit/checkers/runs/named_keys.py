@@ -15,6 +15,7 @@ from labkit.checkers.runs.evidence import cite, describe_step, describe_value
 from labkit.checkers.runs.past import Past
 from labkit.checkers.runs.steps import Step
 from labkit.engine.data.definition import MAPPINGS
+from labkit.engine.data.large.lazy import unchecked
 from labkit.engine.data.snapshots import is_same
 from labkit.engine.data.values import messages_in, plain_or_class_name
 from labkit.engine.data.violation import Evidence, Violation
@@ -119,7 +120,7 @@ def _differences(new: Any, old: Any) -> Iterator[tuple[Any, list[Any], Any, Any]
 
 def _changes_in(step: Step) -> Iterator[_Change]:
     for name in step.changed:
-        values = dict.get(step.after, name), dict.get(step.before, name)
+        values = unchecked(step.after, name), unchecked(step.before, name)
         for at, keys, new, old in list(_differences(*values)) or [(None, [], *values)]:
             inner_keys = [key for _, inner, _, _ in _differences(new, old) for key in inner]
             words = [] if inner_keys else _words(new) or _words(old)
@@ -168,14 +169,14 @@ def _cite_attribute(
     past: Past, name: str, nodes: list[str], key: Any, changes: list[_Change]
 ) -> Iterator[Evidence]:
     """Cite on each node the item that has the key, or else the first in which the nodes differ."""
-    values = [dict.get(past.state[node], name) for node in nodes]
+    values = [unchecked(past.state[node], name) for node in nodes]
     places = [change.at for change in changes if change.read[1] == name]
     places += [at for at, keys, *_ in _differences(values[0], None) if contains(keys, key)]
     places += [at for value in values[1:] for at, *_ in _differences(values[0], value)]
     at = places[0] if places else None
     for node, value in zip(nodes, values, strict=True):
         if change := next((change for change in changes if change.read == (node, name)), None):
-            text = _describe(node, name, dict.get(change.step.after, name), change.at)
+            text = _describe(node, name, unchecked(change.step.after, name), change.at)
             yield cite(change.step, text, attribute=name, key=key)
         elif isinstance(value, set | frozenset):
             yield past.cite(node, name, _describe(node, name, value, at), element=at)

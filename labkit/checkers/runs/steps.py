@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from labkit.checkers.runs.names import mention
-from labkit.engine.data.changes import Form, NodeState, apply, read
+from labkit.engine.data.changes import Form, NodeState, read, updated
 from labkit.engine.data.definition import MAPPINGS
 from labkit.engine.data.given_names import judged_name, written_name
 from labkit.engine.data.kinds import (
@@ -26,6 +26,7 @@ from labkit.engine.data.kinds import (
     SIDE_EFFECT_KINDS,
     EventKind,
 )
+from labkit.engine.data.large.lazy import joined
 from labkit.engine.data.values import plain
 from labkit.engine.trace.state import Event
 from labkit.engine.trace.trace import WIDTH, Trace
@@ -441,13 +442,14 @@ class StepReader:
                     )
                     step.message.delivered = time
                 elif kind == "state":
-                    attributes[node] = step.after = self._attributes_class(step.after)
-                    step.changed = apply(step.after, data, form)
+                    after = updated(self._attributes_class, step.after, data, form)
+                    attributes[node] = step.after = after
+                    step.changed = data if form == "plain" else read(data, form)
                     has_state = True
                 elif kind == "timer":
                     step.timer = data
                 elif kind == "disk":
-                    step.written.update(read(data, form))
+                    step.written = joined(dict, step.written, read(data, form))
                 elif kind == "start":
                     step.after = self._attributes_class()
                 elif kind == "note":

@@ -19,8 +19,8 @@ from labkit.cluster.memory.program import Place, Program, is_variable
 from labkit.cluster.memory.shared_variables import unwritten_value
 from labkit.cluster.memory.swapping import LendingSwap, inherits
 from labkit.cluster.memory.variables import MAX_DEPTH, ClassScope
-from labkit.engine.data.changes import Inherited
 from labkit.engine.data.definition import SCALARS
+from labkit.engine.data.watcher import Inherited
 from labkit.node import Node
 
 _COLLECTIONS = (list, dict, set, deque)

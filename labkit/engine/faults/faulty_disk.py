@@ -12,7 +12,6 @@ import random
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from labkit.engine.data.changes import abbreviate
 from labkit.engine.data.kinds import DISK_SETTINGS, FAULTS, EventKind
 from labkit.engine.data.values import is_number
 from labkit.engine.network import latency
@@ -117,7 +116,7 @@ class FaultyStore(Store):
     def _commit(self, writes: list[Write]) -> None:
         """Report all writes as durable, although some may be lost or misdirected."""
         reported_changes = {key: None if deleted else value for key, value, deleted in writes}
-        self._record("disk", abbreviate(reported_changes))
+        self._record("disk", self._network.disk_data(self._machine.id, reported_changes))
         for key, value, deleted in writes:
             if self._fault_occurs("lost"):
                 self._record_damage("lost", key)
@@ -197,7 +196,8 @@ class FaultyStore(Store):
 
     def _record_damage(self, damage_kind: str, key: Any) -> None:
         contents = "unreadable" if key in self.broken else self.durable.get(key)
-        self._record("damage", {"how": damage_kind, "disk": abbreviate({key: contents})})
+        data = self._network.disk_data(self._machine.id, {key: contents})
+        self._record("damage", {"how": damage_kind, "disk": data})
 
     def _record(self, kind: EventKind, data: Any) -> None:
         self._network.record((self._network.now, kind, self._machine.id, None, None, None, data))

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.engine.data import values
 from labkit.engine.data.definition import SCALARS
+from labkit.engine.data.large.disk_copies import DiskCopies
 from labkit.engine.runtime import lost_writes
 from labkit.errors import LabkitError
 
@@ -115,6 +116,7 @@ class Disk(MutableMapping[Any, Any]):
         # because the grader's referee cannot compare instances of the program's classes.
         self._first_keys = {key: key for key in stored}
         self._broken_keys: set[Any] = set()
+        self._copies = DiskCopies()
         self._prefix = ""  # On the disk of a part, all keys are stored with this prefix.
         self._part_prefixes: tuple[str, ...] = ()  # Keys with these prefixes belong to parts.
         self.autosync = True
@@ -164,14 +166,24 @@ class Disk(MutableMapping[Any, Any]):
         if type(key) is not str:
             key = _copy_key(key)
         key = self._first_keys.setdefault(key, key)
+        if type(value) not in SCALARS:
+            value = self._copy(key, value)
+        self._write(key, value, deleted=False)
+        if self._process.alive:  # Otherwise the debugger would show a write that never happened.
+            self._data[key] = value
+
+    def _copy(self, key: Any, value: Any) -> Any:
+        stored = self._copies.next_copy(key, value)
+        if stored is not None:
+            return stored
         if not self._process.traced:
             # In a traced run, `values.plain` caches each message that it converts. Fill that cache
             # here too, or else every write of a log would copy all its entries again.
             values.plain(value)
-        value = values.copy(value, f"disk[{key!r}]")
-        self._write(key, value, deleted=False)
-        if self._process.alive:  # Otherwise the debugger would show a write that never happened.
-            self._data[key] = value
+        stored = values.copy(value, f"disk[{key!r}]")
+        if key in self._data:
+            self._copies.note_rewrite(key, value, stored)
+        return stored
 
     def __delitem__(self, key: Any) -> None:
         if key not in self._data:

@@ -25,14 +25,16 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import copy_context
-from functools import partial
+from functools import cached_property, partial
 from heapq import heapify, heappop, heappush
 from itertools import repeat
+from operator import call
 from sys import _getframe
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import msgspec
 
+from labkit.engine.data.large.limit import RecordingLimit
 from labkit.engine.data.tracebacks import drop_frames_without_a_line
 from labkit.engine.runtime import arguments
 from labkit.engine.runtime.watchdog import PENDING_LIMIT, EndlessLoop, watchdog
@@ -190,8 +192,6 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         is_simulated: False if the nodes run on a real network, with real clocks and randomness.
         tidy_up: Called between batches of steps. The cluster compacts its trace here.
         on_task_failures: Called with the `Tasks.failures` of a process, when its first task fails.
-        on_large_attribute: Called with the name of an attribute that is costly to record, and a
-            warning about it.
         surroundings: Returns a further context for `prepared`. A notebook's cluster has one.
         steps_taken: The number of steps so far.
         step_cpu_limit: The seconds of CPU time after which the watchdog interrupts a step.
@@ -210,7 +210,6 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self.is_simulated = True
         self.tidy_up: Callable[[], None] = lambda: None
         self.on_task_failures: Callable[[TaskFailures], None] = lambda failures: None
-        self.on_large_attribute: Callable[[str, str], object] = lambda name, warning: None
         self.surroundings: Callable[[], AbstractContextManager[None]] = nullcontext
         self.steps_taken = 0
         self.step_cpu_limit = STEP_CPU_LIMIT
@@ -224,6 +223,11 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self._outer_task: Any = None
 
     # --- the interface for the engine
+
+    @cached_property
+    def recording_limit(self) -> RecordingLimit:
+        """What stops the run if its large values take too much of the trace."""
+        return RecordingLimit(lambda stop: self.push_last(self.now, call, stop))
 
     def push(self, due: float, callback: Callable[[Any], Any], argument: Any) -> int:
         """Schedule `callback(argument)` for the time `due`. Return the entry's unique number."""

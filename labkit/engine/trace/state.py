@@ -6,8 +6,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from labkit.display import Displayable, bundle
-from labkit.engine.data.changes import Form, NodeState, apply
+from labkit.engine.data.changes import Form, NodeState, updated
 from labkit.engine.data.kinds import PAUSED_AFTER, EventKind
+from labkit.engine.data.large.lazy import joined
 
 
 class Event(NamedTuple):
@@ -109,9 +110,8 @@ class ClusterState(Displayable):
             self.paused = self.paused | {node} if PAUSED_AFTER[event.kind] else self.paused - {node}
 
         if event.kind == "state":
-            self.state[node] = NodeState(self.state.get(node, ()))
-            apply(self.state[node], event.data, form)
-            self.shown[node] = {**self.shown.get(node, {}), **event.data}
+            self.state[node] = updated(NodeState, self.state.get(node, {}), event.data, form)
+            self.shown[node] = joined(dict, self.shown.get(node, {}), event.data)
         elif event.kind == "start":
             self.state[node] = NodeState()
             self.shown[node] = {}

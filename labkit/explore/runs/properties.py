@@ -20,6 +20,7 @@ from labkit.checkers.runs.past import Past
 from labkit.checkers.runs.rules import Rule, first_violation
 from labkit.checkers.runs.steps import Step, read_steps
 from labkit.engine.data.changes import NodeState
+from labkit.engine.data.large.lazy import joined
 from labkit.engine.data.tracebacks import assertion_message, describe_error, is_labkit_file
 from labkit.engine.data.violation import Evidence
 from labkit.engine.trace.descriptions import describe
@@ -55,12 +56,10 @@ class _MissingAttribute(KeyError):
 class _LearnerState(NodeState):
     """A node's attributes in a lab, where a missing one is the program's fault, not the lab's."""
 
-    def __init__(self, step: Step):
-        super().__init__(step.after)
-        self._step = step
+    step: Step
 
     def __missing__(self, name: str) -> Any:
-        raise _MissingAttribute(self._step, name)
+        raise _MissingAttribute(self.step, name)
 
 
 class Invariant:
@@ -156,8 +155,11 @@ def _is_authors_assertion(error: Exception) -> bool:
 
 
 def _state_after(step: Step, trace: Trace) -> NodeState:
-    is_lab = trace.form == "plain" and not trace.programs
-    return _LearnerState(step) if is_lab else NodeState(step.after)
+    if trace.form != "plain" or trace.programs:
+        return joined(NodeState, step.after)
+    state = joined(_LearnerState, step.after)
+    state.step = step
+    return state
 
 
 def invariant(condition: Callable[[ClusterState], Any]) -> Invariant:

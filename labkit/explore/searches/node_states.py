@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from labkit.engine.data import changes
 from labkit.engine.data.envelope import Envelope
 from labkit.engine.data.freezing import NotComparable, attributes_of, freeze
+from labkit.engine.data.watcher import Watcher
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.timers import Timer
 from labkit.explore.runs.isolated_node import CrashPoint, Harness, NodeSpec
@@ -293,10 +294,10 @@ class NodeStates:
         index = self.states.intern(state, key)
         is_new = self.states[index] is state
         if is_new and harness.process is not None:
-            watcher = changes.Watcher(harness.process.node, substitute=self._value_for_rules)
+            watcher = Watcher(harness.process.node, substitute=self._value_for_rules)
             # The data is empty, but has exact values, if all attributes are the class's.
             if (data := watcher.changes()) is not None:
-                changes.apply(state.attributes, data, "own")
+                state.attributes = changes.updated(changes.NodeState, state.attributes, data, "own")
         return Effect(event, index, state.sent)
 
     def _value_for_rules(self, value: Any) -> Any:

@@ -142,7 +142,7 @@ class LocalTeam:
 
     Args:
         recipe: What the workers run.
-        digests: The digests of some runs in this process, by key.
+        run_hashes: The `run_hash` of some runs in this process, by key.
         size: The number of workers.
         keeps_hash_seed: Whether the workers get this process's `PYTHONHASHSEED`, if it has one.
 
@@ -151,7 +151,7 @@ class LocalTeam:
     """
 
     def __init__(
-        self, recipe: Recipe, digests: Mapping[Key, str], size: int, *, keeps_hash_seed: bool
+        self, recipe: Recipe, run_hashes: Mapping[Key, str], size: int, *, keeps_hash_seed: bool
     ):
         try:
             packed_recipe, copied_modules = pack_own_code(recipe)
@@ -162,7 +162,7 @@ class LocalTeam:
             packed_recipe=packed_recipe,
             copied_modules=copied_modules,
             fingerprints=fingerprints,
-            digests=dict(digests),
+            run_hashes=dict(run_hashes),
             recursion_limit=sys.getrecursionlimit(),
         )
 

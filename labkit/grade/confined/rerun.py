@@ -19,6 +19,7 @@ import msgspec
 from labkit.cluster import Cluster
 from labkit.cluster.extensions import Extensions, extended
 from labkit.cluster.forking import repeat_input, run_with_inputs
+from labkit.engine.trace.run_hash import run_hash
 from labkit.grade.confined import wire
 from labkit.grade.confined.program import compiled, load
 from labkit.tracing import Recorder, Recording, leading_up_to
@@ -28,11 +29,11 @@ class Traced(msgspec.Struct, forbid_unknown_fields=True):
     """The reply to a `wire.Rerun`.
 
     Attributes:
-        digest: The digest of the run's trace.
+        run_hash: The `run_hash` of the run's trace.
         recording: The run's recording. The sources have labels, but no lines.
     """
 
-    digest: str
+    run_hash: str
     recording: Recording
 
 
@@ -52,7 +53,7 @@ def trace_run(rerun: wire.Rerun, program: wire.Program, unpack: Callable[[Any], 
         run_with_inputs(cluster, inputs, rerun.seconds, rerun.events)
     recording = recorder.recording()
     recording.sources = [msgspec.structs.replace(source, lines=()) for source in recording.sources]
-    return Traced(cluster.trace.digest(), recording)
+    return Traced(run_hash(cluster.trace), recording)
 
 
 def _load_extensions(rerun: wire.Rerun) -> Extensions:

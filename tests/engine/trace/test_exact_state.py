@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 from labkit import Cluster, LabkitError, Message, Node, Trace, on
 from labkit.checkers import Past
 from labkit.engine.data import changes
+from labkit.engine.data.watcher import Watcher
 from labkit.engine.trace import trace as trace_module
 from labkit.errors import Unreadable
 from labkit.explore import SystemModel, explore, invariant
@@ -154,13 +155,13 @@ def change_something(attributes, data):
 @given(st.data())
 def test_every_state_is_what_the_node_held_at_that_step(data):
     node = Store(None)
-    watcher = changes.Watcher(node)
+    watcher = Watcher(node)
     own_state = {}
     history = []
     for _ in range(data.draw(st.integers(1, 8))):
         change_something(vars(node), data)
         if (event := watcher.changes()) is not None:
-            changes.apply(own_state, event, "own")
+            own_state = changes.updated(dict, own_state, event, "own")
         assert watcher.changes() is None
         expected = {name: described(value) for name, value in vars(node).items()}
         history.append((dict(own_state), expected))
@@ -177,7 +178,7 @@ def test_every_state_is_what_the_node_held_at_that_step(data):
 @pytest.mark.parametrize("is_replaced", [False, True])
 def test_a_list_that_grows_keeps_its_old_items_under_watch(is_replaced):
     node = Store([{"term": 1}])
-    watcher = changes.Watcher(node)
+    watcher = Watcher(node)
     watcher.changes()
 
     def grow():
@@ -202,7 +203,7 @@ def test_a_list_that_grows_keeps_its_old_items_under_watch(is_replaced):
 )
 def test_a_collection_that_replaces_its_copy_is_watched_in_its_place(first, equal):
     node = Store(first)
-    watcher = changes.Watcher(node)
+    watcher = Watcher(node)
     watcher.changes()
     node.value = first.copy()
     assert watcher.changes() is None
@@ -220,7 +221,7 @@ def test_a_collection_that_replaces_its_copy_is_watched_in_its_place(first, equa
 def test_a_list_that_contains_itself_still_does_when_it_has_grown():
     node = Store([])
     node.value.append(node.value)
-    watcher = changes.Watcher(node)
+    watcher = Watcher(node)
     watcher.changes()
     node.value.append({})
     grown = changes.read(watcher.changes(), "own")["value"]

@@ -1,0 +1,205 @@
+"""Makes the patch between two versions of a value: two snapshots, or two pieces of JSON data."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict, deque
+from collections.abc import Callable, Mapping
+from types import MappingProxyType
+from typing import Any, NamedTuple
+
+from msgspec import UNSET
+
+from labkit.engine.data.definition import MAPPINGS, SCALARS, SEQUENCES, SETS
+from labkit.engine.data.large.alignment import Alignment, Columns, align, refined
+from labkit.engine.data.large.patch import TEXTS, ObjectPatch, Patch, size_of
+from labkit.engine.data.snapshots import Layout, attributes_of, is_constant, is_same, layout_of
+
+# A value of at most this `size_of` is replaced, and not patched, since a patch would save little.
+# A reader then gets the very snapshot, so a record that two attributes share is still one object.
+SMALL_SIZE = 32
+
+
+class Known(NamedTuple):
+    """The earlier snapshot of a collection, and its alignment with the new one by identity."""
+
+    old: Any
+    alignment: Alignment
+
+
+class Differ:
+    """Makes patches.
+
+    Args:
+        known: What is known about the collections in the new value, by their `id`.
+
+    Attributes:
+        results: What each patch that is not a whole value leads to, by the patch's `id`.
+    """
+
+    def __init__(self, known: Mapping[int, Known] = MappingProxyType({})):
+        self._known = known
+        self.results: dict[int, Any] = {}
+
+    def patch(self, old: Any, new: Any) -> Patch:
+        """Return a patch from one version to another. Neither may contain itself."""
+        kind: type = type(new)
+        patch = None
+        if kind is type(old) and size_of(new, SMALL_SIZE) > SMALL_SIZE:
+            if kind in TEXTS:
+                patch = _text_patch(old, new)
+            elif not is_constant(kind) and (layout := layout_of(kind)) is not None:
+                patch = self._object_patch(old, new, layout)
+        if patch is None:
+            return Patch(value=new)
+        self.results[id(patch)] = new
+        return patch
+
+    def _object_patch(self, old: Any, new: Any, layout: Layout) -> Patch | None:
+        old_attributes = attributes_of(old, layout)
+        new_attributes = attributes_of(new, layout)
+        if list(old_attributes) != list(new_attributes) or not _have_same_settings(old, new):
+            return None
+        items = self._items_patch(old, new, layout.base)
+        if items is None or not new_attributes:
+            return items
+        attributes = tuple(
+            (name, self.patch(old_attributes[name], value))
+            for name, value in new_attributes.items()
+            if self._differ(old_attributes[name], value)
+        )
+        changes = (items.edit, items.splice, items.remove, items.set, items.before)
+        return ObjectPatch(UNSET, *changes, attributes=attributes)
+
+    def _differ(self, old: Any, new: Any) -> bool:
+        return old is not new and not is_same(old, new)
+
+    def _items_patch(self, old: Any, new: Any, base: Any) -> Patch | None:
+        """Return the patch of a collection's items, or None if it would keep none of them."""
+        if base in SEQUENCES:
+            return self._sequence_patch(self._alignment(old, new, base, is_same))
+        if issubclass(base, MAPPINGS):
+            return self._mapping_patch(self._alignment(old, new, base, _is_same_key))
+        if base in SETS:
+            return _set_patch(self._alignment(old, new, base, _is_same_key))
+        return None if base is bytearray else Patch()
+
+    def _alignment(
+        self, old: Any, new: Any, base: Any, same: Callable[[Any, Any], bool]
+    ) -> Alignment:
+        known = self._known.get(id(new))
+        if known is not None and known.old is old:
+            return refined(known.alignment, same)
+        return align(columns_of(old, base), columns_of(new, base), same)
+
+    def _sequence_patch(self, alignment: Alignment) -> Patch | None:
+        (old,), (new,) = alignment.old, alignment.new
+        edits = []
+        splices = []
+        for old_start, old_stop, new_start, new_stop in alignment.regions:
+            # An item may be the next version of the one whose place it takes.
+            for offset in range(min(old_stop - old_start, new_stop - new_start)):
+                old_index, new_index = old_start + offset, new_start + offset
+                if type(new[new_index]) in _UNPATCHED_TYPES:
+                    continue
+                inner = self.patch(old[old_index], new[new_index])
+                if inner.value is UNSET:
+                    edits.append((old_index, inner))
+            splices += _splices_around(edits, old_start, old_stop, new[new_start:new_stop])
+        if new and sum(len(inserted) for _, _, inserted in splices) == len(new):
+            return None
+        return Patch(edit=tuple(edits), splice=tuple(splices))
+
+    def _mapping_patch(self, alignment: Alignment) -> Patch | None:
+        (old_keys, old_values), (keys, values) = alignment.old, alignment.new
+        edits = []
+        assigned = []
+        for old_index, index in alignment.reassigned:
+            if self._differ(old_values[old_index], values[index]):
+                inner = self.patch(old_values[old_index], values[index])
+                if inner.value is UNSET:
+                    edits.append((keys[index], inner))
+                else:
+                    assigned.append((keys[index], inner.value))
+
+        removed = []
+        before = []
+        for old_start, old_stop, start, stop in alignment.regions:
+            removed += old_keys[old_start:old_stop]
+            assigned += zip(keys[start:stop], values[start:stop], strict=True)
+            if start < stop < len(keys):
+                before.append((keys[stop], tuple(keys[start:stop])))
+        if keys and len(assigned) == len(keys):
+            return None
+        return Patch(
+            edit=tuple(edits), remove=tuple(removed), set=tuple(assigned), before=tuple(before)
+        )
+
+
+_UNPATCHED_TYPES = SCALARS - set(TEXTS)
+
+
+def diff(old: Any, new: Any) -> Patch | None:
+    """Return the patch from one version to another, or None if no rule could tell them apart."""
+    return None if is_same(old, new) else Differ().patch(old, new)
+
+
+def columns_of(collection: Any, base: Any) -> Columns:
+    """List the contents of a collection, without calling the methods of a program's subclass."""
+    if issubclass(base, MAPPINGS):
+        return list(base.__iter__(collection)), list(base.values(collection))
+    if type(collection) is base:
+        return (list(collection),)
+    return (list(base.__iter__(collection)),)
+
+
+def _have_same_settings(old: Any, new: Any) -> bool:
+    if isinstance(new, defaultdict):
+        return old.default_factory is new.default_factory
+    return not isinstance(new, deque) or old.maxlen == new.maxlen
+
+
+def _is_same_key(old: Any, new: Any) -> bool:
+    """Return whether no rule could tell two keys apart, and each finds the other's value."""
+    return is_same(old, new) and bool(old == new)
+
+
+def _splices_around(
+    edits: list[tuple[int, Patch]], start: int, stop: int, inserted: list[Any]
+) -> list[tuple[int, int, list[Any]]]:
+    """Return the splices that replace a range, but for the items in it that are edited."""
+    splices = []
+    done = start
+    for index, _ in edits[bisect_left(edits, start, key=lambda edit: edit[0]) :]:
+        if done < index:
+            splices.append((done, index - done, inserted[done - start : index - start]))
+        done = index + 1
+    if done < stop or done - start < len(inserted):
+        splices.append((done, stop - done, inserted[done - start :]))
+    return splices
+
+
+def _set_patch(alignment: Alignment) -> Patch | None:
+    (old,), (new,) = alignment.old, alignment.new
+    removed = {item: item for start, stop, _, _ in alignment.regions for item in old[start:stop]}
+    added = []
+    for _, _, start, stop in alignment.regions:
+        for item in new[start:stop]:
+            # The items of a set move when it grows.
+            if item in removed and (removed[item] is item or is_same(removed[item], item)):
+                del removed[item]
+            else:
+                added.append((item, None))
+    if new and len(added) == len(new):
+        return None
+    return Patch(remove=tuple(removed), set=tuple(added))
+
+
+def _text_patch(old: Any, new: Any) -> Patch | None:
+    """Return one splice, of all that lies between the beginning and the end that two texts share."""
+    room = min(len(old), len(new))
+    start = bisect_left(range(room), True, key=lambda at: not old.startswith(new[: at + 1]))
+    end = bisect_left(range(room - start), True, key=lambda at: not old.endswith(new[-at - 1 :]))
+    if start + end == 0:
+        return None
+    return Patch(splice=((start, len(old) - start - end, new[start : len(new) - end]),))

@@ -1,0 +1,50 @@
+"""Copies the values that a node writes to its disk. Of a large one, it copies only what is new."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+from labkit.engine.data.large.conversion import ToDisk
+from labkit.engine.data.large.diffing import SMALL_SIZE, Differ
+from labkit.engine.data.large.following import Follower
+from labkit.engine.data.large.patch import applied, size_of
+
+# A key is considered when it has been rewritten this often, and again whenever that has doubled.
+FIRST_TRY = 128
+# A shorter value is copied whole as quickly.
+MIN_SIZE = 128
+
+
+class DiskCopies:
+    """Follows the large values of one disk that are written again and again."""
+
+    def __init__(self) -> None:
+        self._write_counts: dict[Any, int] = {}
+        self._followed: dict[Any, tuple[Follower, Any]] = {}  # with the latest copy
+
+    def next_copy(self, key: Any, value: Any) -> Any:
+        """Return what `values.copy` would, or None if the caller has to call that."""
+        if key not in self._followed:
+            return None
+        follower, stored = self._followed.pop(key)
+        previous = follower.value
+        with suppress(Exception):  # `values.copy` then says what is wrong, and where.
+            follower.update(value, {})
+            is_mostly_new = len(follower.renewed) > SMALL_SIZE + len(follower) // 2
+            if follower.has_plain_copies and not is_mostly_new:
+                differ = Differ(follower.known)
+                patch = ToDisk(differ).convert(differ.patch(previous, follower.value), stored)
+                stored = stored if patch is None else applied(stored, patch)
+                self._followed[key] = (follower, stored)
+                return stored
+        return None
+
+    def note_rewrite(self, key: Any, value: Any, stored: Any) -> None:
+        """Note that a key has been given a value again, which was copied whole to `stored`."""
+        count = self._write_counts[key] = self._write_counts.get(key, 0) + 1
+        if count >= FIRST_TRY and count.bit_count() == 1 and size_of(stored, MIN_SIZE) > MIN_SIZE:
+            follower = Follower(repr(key))
+            with suppress(RecursionError):
+                follower.update(value, {})
+                self._followed[key] = (follower, stored)

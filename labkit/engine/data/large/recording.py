@@ -1,0 +1,254 @@
+"""Decides which values are large, and gives the versions that a trace records of them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+import msgspec
+from msgspec import UNSET
+
+from labkit.engine.data.large.conversion import ToJson
+from labkit.engine.data.large.diffing import Differ, diff
+from labkit.engine.data.large.following import Entry, Follower
+from labkit.engine.data.large.patch import ObjectPatch, Patch, length_of, size_of
+from labkit.engine.data.large.versions import Series
+from labkit.engine.data.snapshots import Snapshot, compares_identity, earlier_copies_in, is_same
+from labkit.engine.data.values import plain_or_class_name
+
+# A patch takes longer to make and to read than a short value. So a value is recorded whole while it
+# has fewer bytes than this as MessagePack, and then until its versions have used up the budget.
+LARGE_BYTES = 512
+BUDGET_BYTES = 100_000
+_BYTES_PER_COPIED_VALUE = 8
+# What a version takes beside the values in its patch, as a number of values.
+_VERSION_OVERHEAD = 16
+# Following a value has paid off once it has given this many patches.
+_WORTHWHILE_PATCHES = 8
+
+# Gets the name of a large value, and how many values its latest version adds to the trace.
+Count = Callable[[str, int], None]
+
+_encode = msgspec.msgpack.Encoder().encode
+
+
+class Gauge:
+    """Measures the values that are recorded whole, and says when patches are worth a try."""
+
+    def __init__(self, count: Count):
+        self.count = count
+        self._spent: dict[str, int] = {}
+        self._next_tries: dict[str, int] = {}
+
+    def is_due(self, name: str, shown: Any, copied_count: int = 0) -> bool:
+        """Note a whole version, and return whether the next ones should be patches.
+
+        Args:
+            name: The value's name.
+            shown: Its JSON data.
+            copied_count: The values in its snapshot, which may have parts that are not shown.
+        """
+        try:
+            size = len(_encode(shown))
+        except UnicodeEncodeError:  # a lone surrogate
+            size = len(repr(shown))
+        size = max(size, copied_count * _BYTES_PER_COPIED_VALUE)
+        if size < LARGE_BYTES:
+            return False
+        spent = self._spent[name] = self._spent.get(name, 0) + size
+        if spent < BUDGET_BYTES:
+            return False
+        self.count(name, max(size_of(shown), copied_count))
+        return spent >= self._next_tries.get(name, 0)
+
+    def give_up(self, name: str, patch_count: int) -> None:
+        """Note that patches have ended. Each time that they were of no use, wait twice as long."""
+        if patch_count < _WORTHWHILE_PATCHES:
+            self._next_tries[name] = 2 * self._spent[name]
+        else:
+            self._spent[name] = self._next_tries[name] = 0
+
+
+class LargeValue:
+    """The versions of a value that never changes in place, in its own form and as JSON.
+
+    Attributes:
+        snapshot: The latest version in its own form.
+        patch_count: How many versions are patches.
+    """
+
+    def __init__(self, snapshot: Any, picture: Mapping[str, Any], count: Callable[[int], None]):
+        self.snapshot = snapshot
+        self.patch_count = 0
+        self._count = count
+        self._shown = {name: Series(shown) for name, shown in picture.items()}
+        self._begin_own_series()
+
+    def _begin_own_series(self) -> None:
+        self._own = Series(self.snapshot)
+        self._previous = self._own.latest  # Readers get the snapshot itself, and might change it.
+
+    def picture(self) -> dict[str, Any]:
+        """Return the latest JSON data, by name."""
+        return {name: series.latest for name, series in self._shown.items()}
+
+    def record_write(self, name: str, stored: Any, data: Any, exact: Any, key: Any) -> bool:
+        """Put the next version of a disk's value into an event. Return False if it is no patch."""
+        differ = Differ()
+        try:
+            patch = differ.patch(self._previous, stored)
+            if patch.value is not UNSET:
+                return False
+            shown_patch = ToJson(differ).convert(patch, self._shown[name].latest) or Patch()
+        except RecursionError:
+            return False
+        exact[key] = self._add(stored, patch, {name: shown_patch}, data)
+        return True
+
+    def _add(
+        self, snapshot: Any, patch: Patch | None, shown: dict[str, Patch], data: dict[str, Any]
+    ) -> Any:
+        """Add the patches, put the JSON into `data`, and return the own version."""
+        for name, shown_patch in shown.items():
+            if shown_patch.value is UNSET:
+                data[name] = self._shown[name].add(shown_patch)
+            else:
+                data[name] = shown_patch.value
+                self._shown[name] = Series(shown_patch.value)
+        shown_count = sum(map(recorded_size, shown.values()))
+        if patch is None:
+            self._count(shown_count)
+            return None
+        self._count(max(shown_count, _VERSION_OVERHEAD + _item_count(patch)))
+        self.patch_count += 1
+        self.snapshot = self._previous = snapshot
+        return self._own.add(patch)
+
+
+class LargeAttribute(LargeValue):
+    """The versions of an attribute. Making one raises an exception if it cannot be followed.
+
+    Args:
+        name: The attribute's name.
+        value: Its value, which has just been recorded whole.
+        picture: Its JSON data, by name.
+        snapshots: Those of all of the node's attributes.
+        count: Gets the number of values that each version adds to the trace.
+
+    Attributes:
+        follower: What takes the place of the attribute's snapshot.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        value: Any,
+        picture: Mapping[str, Any],
+        snapshots: Iterable[Snapshot],
+        count: Callable[[int], None],
+    ):
+        self.follower = Follower(name)
+        self.follower.update(value, earlier_copies_in(snapshots))
+        super().__init__(self.follower.value, picture, count)
+        self._name = name
+        # The objects that equal only themselves, and that readers get as other objects.
+        self._rebuilt: set[Entry] = set()
+
+    def is_shown_whole(self) -> bool:
+        """Return whether the picture has the attribute's own name, and not only its fields'."""
+        return self._name in self._shown
+
+    def record(
+        self,
+        value: Any,
+        shown_values: dict[str, Any],
+        snapshots: Iterable[Snapshot],
+        data: dict[str, Any],
+        exact: dict[str, Any],
+    ) -> bool:
+        """Put what has changed into an event. Return False, and put nothing, if that is no patch.
+
+        Args:
+            value: The attribute's value.
+            shown_values: What the picture shows of it, by name, before it is converted to JSON.
+            snapshots: Those of all of the node's attributes.
+            data: The event's JSON data.
+            exact: The event's own values.
+        """
+        follower = self.follower
+        patch = None
+        try:
+            follower.update(value, earlier_copies_in(snapshots))
+            differ = Differ(follower.known)
+            if not is_same(self.snapshot, follower.value):
+                patch = differ.patch(self._previous, follower.value)
+                if patch.value is not UNSET:
+                    return False
+            shown_patches = self._shown_patches(shown_values, patch, differ)
+        except Exception:  # It contains itself, or one of the program's methods has raised.
+            return False
+
+        for name in [name for name in self._shown if name not in shown_values]:
+            del self._shown[name]
+            data[name] = None
+        version = self._add(follower.value, patch, shown_patches, data)
+        if patch is not None:
+            exact[self._name] = version
+            self._note_rebuilt(differ)
+        return True
+
+    def repeat_picture(self, data: dict[str, Any]) -> None:
+        """Put the JSON data into an event although it has not changed."""
+        data[self._name] = self._shown[self._name].add(Patch())
+
+    def keep_identities(self, snapshots: Iterable[Snapshot], exact: dict[str, Any]) -> None:
+        """Record the own value whole if two references to an object would become unequal."""
+        self._rebuilt = {entry for entry in self._rebuilt if entry.parents}
+        if any(self.follower.is_shared(entry, snapshots) for entry in self._rebuilt):
+            self.snapshot = exact[self._name] = self.follower.value
+            self._count(sum(length_of(entry.snapshot) for entry in self.follower.renewed))
+            self._begin_own_series()
+            self._rebuilt.clear()
+
+    def _note_rebuilt(self, differ: Differ) -> None:
+        ids = {id(result) for result in differ.results.values() if compares_identity(type(result))}
+        if ids:
+            self._rebuilt.update(
+                entry for entry in self.follower.renewed if id(entry.snapshot) in ids
+            )
+
+    def _shown_patches(
+        self, shown_values: dict[str, Any], patch: Patch | None, differ: Differ
+    ) -> dict[str, Patch]:
+        own_patches = {self._name: patch}
+        if type(patch) is ObjectPatch:
+            own_patches |= {f"{self._name}.{field}": inner for field, inner in patch.attributes}
+
+        patches: dict[str, Patch | None] = {}
+        for name, value in shown_values.items():
+            if name not in self._shown:
+                patches[name] = Patch(value=plain_or_class_name(value))
+                continue
+            old = self._shown[name].latest
+            is_class_name = type(old) is str and type(value) is not str
+            if is_class_name or value is None or not self.follower.has_plain_copies:
+                patches[name] = diff(old, plain_or_class_name(value))
+            elif (own_patch := own_patches.get(name)) is not None:
+                patches[name] = ToJson(differ).convert(own_patch, old)
+        return {name: patch for name, patch in patches.items() if patch is not None}
+
+
+def recorded_size(patch: Patch) -> int:
+    """Return how many values the patch of some JSON data adds to a trace."""
+    return _VERSION_OVERHEAD + size_of(patch)
+
+
+def _item_count(patch: Patch) -> int:
+    """Count the items that a patch adds, without what they contain, which may well be shared."""
+    if patch.value is not UNSET:
+        return length_of(patch.value)
+    inner_patches = (*patch.edit, *getattr(patch, "attributes", ()))
+    inserted_count = sum(length_of(items) for _, _, items in patch.splice)
+    return (
+        inserted_count + 2 * len(patch.set) + sum(_item_count(inner) for _, inner in inner_patches)
+    )

@@ -1,0 +1,128 @@
+"""The versions of a large value. Each is kept as a patch, and is rebuilt when it is read."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import deque
+from typing import Any
+
+from labkit.engine.data.definition import COLLECTIONS
+from labkit.engine.data.large.diffing import SMALL_SIZE
+from labkit.engine.data.large.patch import Draft, ObjectPatch, Patch, applied, shallow_copy
+from labkit.engine.data.snapshots import attributes_of, layout_of
+
+# A version is also kept whole, as a *keyframe*, once that takes no more than this many values for
+# each patch since the last keyframe. So memory grows with the number of patches, and rebuilding
+# any version takes time in proportion to its size.
+_KEYFRAME_VALUES_PER_PATCH = 8
+# Readers get the same object for any of this many versions, such as a step's `before` and `after`.
+_MAX_LENT_VALUES = 3
+_MUTABLE_COLLECTIONS = (list, dict, set, deque)
+
+
+class Series:
+    """The versions of one value in one form, from a whole one on.
+
+    Attributes:
+        patches: What leads to each version. The first one is the whole value, which the trace
+            records as it is, and which therefore has no `Version`.
+    """
+
+    def __init__(self, value: Any):
+        value = _with_outer_copies(value)
+        self.patches = [Patch(value=value)]
+        self._draft = Draft(value)
+        self._keyframes = [value]
+        self._keyframe_indices = [0]
+        # Reading in order goes on from the version that was rebuilt last.
+        self._rebuilt_index = 0
+        self._rebuilt_value = value
+        self._lent_values: dict[int, Any] = {}
+        # Another series, and the last version at which this one was found equal to it.
+        self._equality: tuple[object, int, int] | None = None
+        self._token = object()
+
+    @property
+    def latest(self) -> Any:
+        """The newest version. It is valid only until the next is added, and must not be changed."""
+        return self._draft.value
+
+    def add(self, patch: Patch) -> Version:
+        """Add the next version. After `BadPatch`, no further one may be added."""
+        self._draft.apply(patch)
+        index = len(self.patches)
+        self.patches.append(patch)
+        patch_count = index - self._keyframe_indices[-1]
+        if self._draft.copied <= patch_count * _KEYFRAME_VALUES_PER_PATCH:
+            self._keyframes.append(self._draft.value)
+            self._keyframe_indices.append(index)
+            self._draft = Draft(self._draft.value)
+        return Version(self, index)
+
+    def rebuild(self, index: int) -> Any:
+        """Return a version from which others are made. So it must not be changed."""
+        if index != self._rebuilt_index:
+            keyframe = bisect_right(self._keyframe_indices, index) - 1
+            start, value = self._keyframe_indices[keyframe], self._keyframes[keyframe]
+            if start < self._rebuilt_index < index:
+                start, value = self._rebuilt_index, self._rebuilt_value
+            draft = Draft(value)
+            for patch in self.patches[start + 1 : index + 1]:
+                draft.apply(patch)
+            self._rebuilt_index, self._rebuilt_value = index, draft.value
+        return self._rebuilt_value
+
+    def lend(self, index: int) -> Any:
+        """Return a version for a reader, who can change its outer collections without harm."""
+        lent = self._lent_values
+        value = lent.pop(index) if index in lent else _with_outer_copies(self.rebuild(index))
+        lent[index] = value
+        if len(lent) > _MAX_LENT_VALUES:
+            del lent[next(iter(lent))]
+        return value
+
+    def is_equal(self, index: int, other: Series, other_index: int) -> bool:
+        """Compare two versions. For two runs that are compared in order, the patches suffice."""
+        follows_equal_versions = self._equality == (other._token, index - 1, other_index - 1)
+        is_equal = follows_equal_versions and self.patches[index] == other.patches[other_index]
+        if is_equal or self.rebuild(index) == other.rebuild(other_index):
+            self._equality = (other._token, index, other_index)
+            return True
+        return False
+
+
+class Version:
+    """A large value at one moment. It stands for that value in a `Lazy` dict."""
+
+    __slots__ = ("number", "series")
+
+    def __init__(self, series: Series, number: int):
+        self.series = series
+        self.number = number
+
+    @property
+    def patch(self) -> Patch:
+        """What leads to this version from the one before."""
+        return self.series.patches[self.number]
+
+    def value(self) -> Any:
+        """Return the ordinary value, for a reader."""
+        return self.series.lend(self.number)
+
+    def shared_value(self) -> Any:
+        """Return the ordinary value without a copy, for labkit's own code. Do not change it."""
+        return self.series.rebuild(self.number)
+
+
+def _with_outer_copies(value: Any) -> Any:
+    """Copy a collection. Of a record or another object, copy the collections that it holds too."""
+    kind: type = type(value)
+    layout = None if kind in COLLECTIONS or kind is str else layout_of(kind)
+    if layout is None:
+        return shallow_copy(value)
+    copies = tuple(
+        (name, Patch(value=shallow_copy(item)))
+        for name, item in attributes_of(value, layout).items()
+        if isinstance(item, _MUTABLE_COLLECTIONS) and len(item) > SMALL_SIZE
+    )
+    return applied(value, ObjectPatch(attributes=copies)) if copies else shallow_copy(value)
