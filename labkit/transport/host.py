@@ -14,13 +14,12 @@ import math
 import random
 import sys
 from collections.abc import Callable, Iterator
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import count
 from typing import Any
 
 from labkit.engine.data.changes import DiskRecorder
 from labkit.engine.data.kinds import RawEvent
-from labkit.engine.data.large.limit import Place
 from labkit.engine.data.sending import by_value
 from labkit.engine.runtime.arguments import checked_sender
 from labkit.engine.runtime.disk import Store
@@ -346,10 +345,7 @@ class Host:
 
     @cached_property
     def _disk_recorder(self) -> DiskRecorder:
-        def count(name: str, value_count: int) -> None:
-            self.time.loop.recording_limit.count(Place(self.id, name, is_on_disk=True), value_count)
-
-        return DiskRecorder(count)
+        return DiskRecorder(partial(self.time.loop.recording_limit.count, self.id, True))
 
     def failed(self, process: ProcessHandle, error: BaseException) -> None:
         self.traceback = process.traceback

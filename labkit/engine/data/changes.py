@@ -14,6 +14,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any, Literal
 
 from labkit.engine.data.large.lazy import Lazy, LazyJson, held_items, joined
+from labkit.engine.data.large.patch import ObjectPatch
 from labkit.engine.data.large.recording import (
     Count,
     Gauge,
@@ -66,8 +67,8 @@ class Patched(LazyJson, Abbreviated):
     __slots__ = ()
 
     def __init__(self, data: dict[str, Any], exact: dict[Any, Any], deleted: Collection[str] = ()):
-        dict.__init__(self, held_items(data))
-        self.exact = Lazy(held_items(exact))
+        dict.__init__(self, dict.items(data))
+        self.exact = Lazy(dict.items(exact))
         self.deleted = deleted
 
 
@@ -131,17 +132,20 @@ def list_types_in(data: dict[str, Any]) -> Iterator[tuple[str, ListType]]:
     if not isinstance(data, Abbreviated):
         return
     for name, value in held_items(data.exact):
-        if type(value) is Version:  # It has the class of the whole version before it.
-            continue
         kind: type = type(value)
+        fields: dict[str, Any] = {}
         if kind in _LIST_TYPES:
             yield str(name), _LIST_TYPES[kind]
         elif isinstance(value, tuple):
             yield str(name), "tuple"
+        elif kind is Version:  # Only what a patch replaces whole can have a new type.
+            if type(value.patch) is ObjectPatch:
+                fields = {field: inner.value for field, inner in value.patch.attributes}
         elif kind is not dict and (layout := layout_of(kind)):
-            for field, item in attributes_of(value, layout).items():
-                if type(item) in _LIST_TYPES:
-                    yield f"{name}.{field}", _LIST_TYPES[type(item)]
+            fields = attributes_of(value, layout)
+        for field, item in fields.items():
+            if type(item) in _LIST_TYPES:
+                yield f"{name}.{field}", _LIST_TYPES[type(item)]
 
 
 def updated[D: dict[str, Any]](kind: type[D], attributes: D, data: dict[str, Any], form: Form) -> D:

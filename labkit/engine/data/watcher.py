@@ -184,13 +184,7 @@ class Watcher:
             is_simple = is_scalar or snapshot is not None
             if not is_simple or name in self._pictures or name in self._inherited_names:
                 is_abbreviated = True
-                self._record_picture(name, value, data)
-                copied_count = self._record_value(name, value, exact)
-                picture = self._pictures[name]
-                if is_simple and name not in self._inherited_names:
-                    data |= self._pictures.pop(name)
-                if copied_count is not None:
-                    self._measure(name, picture, copied_count)
+                self._record_deeply(name, value, data, exact, is_simple=is_simple)
             elif snapshot is None:
                 self._snapshots.pop(name, None)
                 if not is_same(values.get(name, _ABSENT), value):
@@ -202,23 +196,38 @@ class Watcher:
                 if not is_same(values.get(name, _ABSENT), snapshot.value):
                     is_abbreviated = True
                     exact[name] = values[name] = snapshot.value
-                    shown = data[name] = plain_or_class_name(value)
-                    if shown:
-                        self._measure(name, {name: shown}, 0)
+                    data[name] = plain_or_class_name(value)
+                    self._measure(name, {name: data[name]}, 0)
 
-        for name, large in self._large.items():
+        if is_abbreviated:
+            return self._abbreviated(Patched if is_patched else Abbreviated, data, exact)
+        return data or None
+
+    def _abbreviated(
+        self, kind: type[Abbreviated], data: dict[str, Any], exact: dict[str, Any]
+    ) -> Abbreviated | None:
+        for large in self._large.values():
             large.keep_identities(self._snapshots.values(), exact)
-            is_abbreviated = is_abbreviated or name in exact
         if not (data or exact):
             return None
-        if not is_abbreviated:
-            return data
-        has_deletions = not exact.keys() <= values.keys()
-        deleted_names = sorted(exact.keys() - values.keys()) if has_deletions else ()
-        return (Patched if is_patched else Abbreviated)(data, exact, deleted_names)
+        has_deletions = not exact.keys() <= self._values.keys()
+        deleted_names = sorted(exact.keys() - self._values.keys()) if has_deletions else ()
+        return kind(data, exact, deleted_names)
+
+    def _record_deeply(
+        self, name: str, value: Any, data: dict[str, Any], exact: dict[str, Any], *, is_simple: bool
+    ) -> None:
+        """Record an attribute that is not a scalar or a flat collection, or was not until now."""
+        self._record_picture(name, value, data)
+        copied_count = self._record_value(name, value, exact)
+        picture = self._pictures[name]
+        if is_simple and name not in self._inherited_names:
+            data |= self._pictures.pop(name)
+        if copied_count is not None:
+            self._measure(name, picture, copied_count)
 
     def _record_value(self, name: str, value: Any, exact: dict[str, Any]) -> int | None:
-        """Add an attribute's snapshot to `exact` if it is new, and then return its `value_count`."""
+        """If an attribute's snapshot is new, add it to `exact`, and return its `value_count`."""
         if value is _ABSENT or id(value) in self._hidden:
             self._snapshots.pop(name, None)
             if self._values.pop(name, _ABSENT) is not _ABSENT:

@@ -9,5 +9,6 @@
 5. `lazy` has the dicts through which events, moments and steps give those values to their readers.
 
 `transfer` carries patches to files, pages and the referee. `disk_copies` uses the first three
-steps to copy a value that a node writes again. `limit` stops a run whose values are still too costly to keep.
+steps to copy a value that a node writes again. `limit` stops a run whose
+values are still too costly to keep.
 """

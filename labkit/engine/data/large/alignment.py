@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from operator import is_, length_hint
-from typing import Any, NamedTuple
+from typing import Any
+
+import msgspec
 
 # Says whether two items that are not the very same object count as the same.
 Same = Callable[[Any, Any], bool]
@@ -21,16 +23,12 @@ Columns = tuple[list[Any], ...]
 _MIN_RUN = 4
 
 
-class Region(NamedTuple):
-    """A range of the old list, and the range of the new list that replaces it."""
-
-    old_start: int
-    old_stop: int
-    new_start: int
-    new_stop: int
+# A range of the old list and the range of the new list that replaces it: the start and the stop of
+# the first, and then those of the second.
+Region = tuple[int, int, int, int]
 
 
-class Alignment(NamedTuple):
+class Alignment(msgspec.Struct, gc=False):
     """How two versions of a collection may differ. Whatever it does not name is the same.
 
     Attributes:
@@ -48,21 +46,26 @@ class Alignment(NamedTuple):
 
 def align(old: Columns, new: Columns, same: Same = is_) -> Alignment:
     """Compare two versions of a collection."""
-    regions = list(_regions(old[0], new[0], same))
+    regions = _regions(old[0], new[0], same)
     reassigned: list[tuple[int, int]] = []
     if len(old) == 2:
-        end = Region(len(old[0]), len(old[0]), len(new[0]), len(new[0]))
         old_at = new_at = 0
-        for region in (*regions, end):
-            kept_values = old[1][old_at : region.old_start]
-            offsets = _mismatches(kept_values, new[1], 0, new_at)
-            reassigned += [(old_at + offset, new_at + offset) for offset in offsets]
-            old_at, new_at = region.old_stop, region.new_stop
+        for old_start, old_stop, _, new_stop in (*regions, (len(old[0]), 0, 0, 0)):
+            kept_values = old[1] if old_start - old_at == len(old[1]) else old[1][old_at:old_start]
+            for offset in _mismatches(kept_values, new[1], 0, new_at):
+                reassigned.append((old_at + offset, new_at + offset))
+            old_at, new_at = old_stop, new_stop
     return Alignment(old, new, regions, reassigned)
 
 
 def refined(alignment: Alignment, same: Same) -> Alignment:
     """Look for items that are the same inside the regions of an alignment by identity."""
+    for old_start, old_stop, new_start, new_stop in alignment.regions:
+        if old_start < old_stop and new_start < new_stop:
+            break
+    else:
+        return alignment
+
     old, new = alignment.old, alignment.new
     regions = []
     reassigned = list(alignment.reassigned)
@@ -77,20 +80,24 @@ def refined(alignment: Alignment, same: Same) -> Alignment:
             same,
         )
         regions += [
-            Region(old_start + a, old_start + b, new_start + c, new_start + d)
+            (old_start + a, old_start + b, new_start + c, new_start + d)
             for a, b, c, d in inner.regions
         ]
         reassigned += [(old_start + a, new_start + b) for a, b in inner.reassigned]
     return Alignment(old, new, regions, sorted(reassigned))
 
 
-def _regions(old: list[Any], new: list[Any], same: Same) -> Iterator[Region]:
+def _regions(old: list[Any], new: list[Any], same: Same) -> list[Region]:
+    regions = []
     old_at = new_at = _run_length(old, new, 0, 0, same)
-    while old_at < len(old) or new_at < len(new):
+    while old_at < len(old) and new_at < len(new):
         old_stop, new_stop, length = _next_run(old, new, old_at, new_at, same)
-        yield Region(old_at, old_stop, new_at, new_stop)
+        regions.append((old_at, old_stop, new_at, new_stop))
         old_at = old_stop + length
         new_at = new_stop + length
+    if old_at < len(old) or new_at < len(new):
+        regions.append((old_at, len(old), new_at, len(new)))
+    return regions
 
 
 def _next_run(
@@ -100,13 +107,13 @@ def _next_run(
     old_left = len(old) - old_at
     new_left = len(new) - new_at
     surplus = old_left - new_left
-    for skip in range(1, max(old_left, new_left) if old_left and new_left else 0):
+    for skip in range(1, max(old_left, new_left)):
         # Items were assigned, removed or inserted, or one took the place of several or the
         # reverse, or this is the last difference.
         skips = ((skip, skip), (skip, 0), (0, skip), (skip, 1), (1, skip))
         last_skips = (skip + max(surplus, 0), skip + max(-surplus, 0))
         best = (0, 0, 0)
-        for old_skip, new_skip in dict.fromkeys((*skips, last_skips)):
+        for old_skip, new_skip in (*skips[: 3 if skip == 1 else 5], last_skips):
             room = min(old_left - old_skip, new_left - new_skip)
             start = old_at + old_skip, new_at + new_skip
             if room > 0 and (old[start[0]] is new[start[1]] or same(old[start[0]], new[start[1]])):
@@ -130,8 +137,8 @@ def _mismatches(old: list[Any], new: list[Any], old_at: int, new_at: int) -> Ite
     """Yield the offsets from these indices at which both lists have an item, but not one object."""
     old_items: Any = iter(old)
     new_items: Any = iter(new)
-    # Unlike a slice or `islice`, this takes no time for the items that it skips.
-    old_items.__setstate__(old_at)
-    new_items.__setstate__(new_at)
+    if old_at or new_at:  # Unlike a slice or `islice`, this takes no time for the skipped items.
+        old_items.__setstate__(old_at)
+        new_items.__setstate__(new_at)
     while not all(map(is_, old_items, new_items)):
         yield len(old) - length_hint(old_items) - 1 - old_at

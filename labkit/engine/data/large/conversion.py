@@ -6,7 +6,6 @@ value, the collection in question is converted whole.
 
 from __future__ import annotations
 
-import dataclasses
 import re
 from collections import Counter, OrderedDict, defaultdict, deque
 from typing import Any
@@ -16,6 +15,7 @@ from msgspec import UNSET
 
 from labkit.engine.data import values
 from labkit.engine.data.definition import SCALARS, FrozenDict, shape_of
+from labkit.engine.data.large.alignment import align
 from labkit.engine.data.large.diffing import Differ, diff
 from labkit.engine.data.large.patch import ObjectPatch, Patch, applied
 from labkit.engine.data.snapshots import Defaults, is_same
@@ -61,38 +61,40 @@ class _Converter:
         return diff(old, self._whole(new))
 
     def _edits(self, edits: Any, old: Any) -> tuple[tuple[Any, Patch], ...]:
-        converted = ((key, self.convert(inner, old[key])) for key, inner in edits)
-        return tuple((key, inner) for key, inner in converted if inner is not None)
+        converted = [(key, self.convert(inner, old[key])) for key, inner in edits]
+        return tuple([(key, inner) for key, inner in converted if inner is not None])
 
     def _sequence_patch(self, patch: Patch, old: Any) -> Patch | None:
-        splices = tuple((start, count, self._whole(items)) for start, count, items in patch.splice)
-        result = Patch(edit=self._edits(patch.edit, old), splice=splices)
-        growth = sum(len(items) - count for _, count, items in splices)
+        edits = self._edits(patch.edit, old) if patch.edit else ()
+        splices = []
+        growth = 0
+        for start, count, items in patch.splice:
+            splices.append((start, count, self._whole(items)))
+            growth += len(items) - count
         if not splices:
-            return result if result.edit else None
+            return Patch(edit=edits) if edits else None
+        result = Patch(edit=edits, splice=tuple(splices))
         return result if growth else _unless_same(result, old)
 
     def _mapping_patch(self, patch: Patch, old: Any, keys: dict[int, Any]) -> Patch | None:
-        removed = tuple(keys[id(key)] for key in patch.remove)
-        assigned = tuple((keys[id(key)], self._whole(item)) for key, item in patch.set)
-        if not removed:
-            assigned = tuple(
-                (key, item)
-                for key, item in assigned
-                if not (key in old and is_same(old[key], item))
-            )
-        result = Patch(
-            edit=self._edits([(keys[id(key)], inner) for key, inner in patch.edit], old),
-            remove=removed,
-            set=assigned,
-            before=tuple(
+        result = Patch()
+        assigned = []
+        for key, item in patch.set:
+            pair = (keys[id(key)], self._whole(item))
+            if patch.remove or pair[0] not in old or not is_same(old[pair[0]], pair[1]):
+                assigned.append(pair)
+        result.set = tuple(assigned)
+        if patch.edit:
+            result.edit = self._edits([(keys[id(key)], inner) for key, inner in patch.edit], old)
+        if patch.before:
+            result.before = tuple(
                 (keys[id(following_key)], tuple(keys[id(key)] for key in moved_keys))
                 for following_key, moved_keys in patch.before
-            ),
-        )
-        if not removed:
+            )
+        if not patch.remove:
             return result if result.edit or assigned else None
-        may_be_same = dict(assigned).keys() >= set(removed)
+        result.remove = tuple(keys[id(key)] for key in patch.remove)
+        may_be_same = dict(assigned).keys() >= set(result.remove)
         return _unless_same(result, old) if may_be_same else result
 
 
@@ -101,8 +103,14 @@ def _unless_same(patch: Patch, old: Any) -> Patch | None:
     return None if is_same(old, applied(old, patch)) else patch
 
 
+def _is_record(value: Any) -> bool:
+    """Return whether the JSON of a value is a dict with some of its attributes."""
+    is_dataclass = shape_of(type(value)) == "record" and not isinstance(value, tuple)
+    return is_dataclass or isinstance(value, msgspec.Struct)
+
+
 def _named_keys(patch: Patch) -> list[Any]:
-    return [*patch.remove, *(key for key, _ in (*patch.edit, *patch.set, *patch.before))]
+    return [*patch.remove, *[key for key, _ in patch.edit + patch.set + patch.before]]
 
 
 class ToJson(_Converter):
@@ -112,21 +120,20 @@ class ToJson(_Converter):
         return values.plain(value)
 
     def _keys(self, patch: Patch, old: Any) -> dict[int, Any] | None:
-        keys = _named_keys(patch)
-        names = {id(key): key if type(key) is str else str(values.plain(key)) for key in keys}
+        names = {}
         keys_by_name: dict[str, Any] = {}
-        for key in keys:
-            name = names[id(key)]
+        for key in _named_keys(patch):
+            name = names[id(key)] = key if type(key) is str else str(values.plain(key))
             other_key = keys_by_name.setdefault(name, key)
             is_altered = repr(name) in old or f"{name} (2)" in old or _ALTERED_NAME.fullmatch(name)
             if is_altered or not (other_key is key or is_same(other_key, key)):
                 return None
         # A new key that reads like an old one would seem to be assigned.
         removed_names = {names[id(key)] for key in patch.remove}
-        added_names = {names[id(key)] for key, _ in patch.set}
-        added_count = sum(name in removed_names or name not in old for name in added_names)
-        is_complete = len(old) - len(removed_names) + added_count == len(self._results[id(patch)])
-        return names if is_complete else None
+        length = len(old) - len(removed_names)
+        for key, _ in patch.set:
+            length += names[id(key)] not in old or names[id(key)] in removed_names
+        return names if length == len(self._results[id(patch)]) else None
 
     def _other_patch(self, patch: Patch, old: Any, new: Any) -> Patch | None:
         kind: type = type(new)
@@ -134,11 +141,9 @@ class ToJson(_Converter):
             return patch
         if (kind is set or kind is frozenset) and type(patch) is Patch:
             return self._set_patch(patch, old, new)
-        is_record = isinstance(new, msgspec.Struct) or dataclasses.is_dataclass(new)
-        if type(patch) is ObjectPatch and is_record and shape_of(kind) == "record":
-            if not isinstance(new, tuple) and all(name in old for name, _ in patch.attributes):
-                edits = self._edits(patch.attributes, old)
-                return Patch(edit=edits) if edits else None
+        if type(patch) is ObjectPatch and _is_record(new):
+            edits = self._edits([edit for edit in patch.attributes if edit[0] in old], old)
+            return Patch(edit=edits) if edits else None
         return self._replace(old, new)
 
     def _set_patch(self, patch: Patch, old: list[Any], new: Any) -> Patch | None:
@@ -149,7 +154,13 @@ class ToJson(_Converter):
                 return self._replace(old, new)
             del items[index]
         items += [values.plain(item) for item, _ in patch.set]
-        return diff(old, values.in_order(items))
+        items = values.in_order(items)
+        # An item that has moved is copied, because the series may yet change the old one in place.
+        splices = tuple(
+            (old_start, old_stop - old_start, values.plain(items[start:stop]))
+            for old_start, old_stop, start, stop in align((old,), (items,), is_same).regions
+        )
+        return Patch(splice=splices) if splices else None
 
 
 class ToDisk(_Converter):

@@ -6,7 +6,7 @@ from bisect import bisect_left
 from collections import defaultdict, deque
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import Any
 
 from msgspec import UNSET
 
@@ -20,11 +20,8 @@ from labkit.engine.data.snapshots import Layout, attributes_of, is_constant, is_
 SMALL_SIZE = 32
 
 
-class Known(NamedTuple):
-    """The earlier snapshot of a collection, and its alignment with the new one by identity."""
-
-    old: Any
-    alignment: Alignment
+# The earlier snapshot of a collection, and its alignment with the new one by identity.
+Known = tuple[Any, Alignment]
 
 
 class Differ:
@@ -45,7 +42,11 @@ class Differ:
         """Return a patch from one version to another. Neither may contain itself."""
         kind: type = type(new)
         patch = None
-        if kind is type(old) and size_of(new, SMALL_SIZE) > SMALL_SIZE:
+        if kind is not type(old):
+            pass
+        elif (kind is list or kind is dict) and len(new) > SMALL_SIZE:  # as below, but sooner
+            patch = self._items_patch(old, new, kind)
+        elif size_of(new, SMALL_SIZE) > SMALL_SIZE:
             if kind in TEXTS:
                 patch = _text_patch(old, new)
             elif not is_constant(kind) and (layout := layout_of(kind)) is not None:
@@ -87,26 +88,33 @@ class Differ:
     def _alignment(
         self, old: Any, new: Any, base: Any, same: Callable[[Any, Any], bool]
     ) -> Alignment:
-        known = self._known.get(id(new))
-        if known is not None and known.old is old:
-            return refined(known.alignment, same)
+        known_old, alignment = self._known.get(id(new), (None, None))
+        if alignment is not None and known_old is old:
+            return refined(alignment, same)
         return align(columns_of(old, base), columns_of(new, base), same)
 
     def _sequence_patch(self, alignment: Alignment) -> Patch | None:
         (old,), (new,) = alignment.old, alignment.new
         edits = []
         splices = []
-        for old_start, old_stop, new_start, new_stop in alignment.regions:
+        inserted_count = 0
+        for start, stop, new_start, new_stop in alignment.regions:
             # An item may be the next version of the one whose place it takes.
-            for offset in range(min(old_stop - old_start, new_stop - new_start)):
-                old_index, new_index = old_start + offset, new_start + offset
-                if type(new[new_index]) in _UNPATCHED_TYPES:
+            shift = new_start - start
+            for index in range(start, min(stop, new_stop - shift)):
+                item = new[index + shift]
+                if type(item) in _UNPATCHED_TYPES:
                     continue
-                inner = self.patch(old[old_index], new[new_index])
+                inner = self.patch(old[index], item)
                 if inner.value is UNSET:
-                    edits.append((old_index, inner))
-            splices += _splices_around(edits, old_start, old_stop, new[new_start:new_stop])
-        if new and sum(len(inserted) for _, _, inserted in splices) == len(new):
+                    edits.append((index, inner))
+                    if start < index:
+                        splices.append((start, index - start, new[start + shift : index + shift]))
+                    start = index + 1
+            if start < stop or start + shift < new_stop:
+                splices.append((start, stop - start, new[start + shift : new_stop]))
+            inserted_count += new_stop - new_start
+        if new and not edits and inserted_count == len(new):
             return None
         return Patch(edit=tuple(edits), splice=tuple(splices))
 
@@ -164,21 +172,6 @@ def _is_same_key(old: Any, new: Any) -> bool:
     return is_same(old, new) and bool(old == new)
 
 
-def _splices_around(
-    edits: list[tuple[int, Patch]], start: int, stop: int, inserted: list[Any]
-) -> list[tuple[int, int, list[Any]]]:
-    """Return the splices that replace a range, but for the items in it that are edited."""
-    splices = []
-    done = start
-    for index, _ in edits[bisect_left(edits, start, key=lambda edit: edit[0]) :]:
-        if done < index:
-            splices.append((done, index - done, inserted[done - start : index - start]))
-        done = index + 1
-    if done < stop or done - start < len(inserted):
-        splices.append((done, stop - done, inserted[done - start :]))
-    return splices
-
-
 def _set_patch(alignment: Alignment) -> Patch | None:
     (old,), (new,) = alignment.old, alignment.new
     removed = {item: item for start, stop, _, _ in alignment.regions for item in old[start:stop]}
@@ -196,7 +189,7 @@ def _set_patch(alignment: Alignment) -> Patch | None:
 
 
 def _text_patch(old: Any, new: Any) -> Patch | None:
-    """Return one splice, of all that lies between the beginning and the end that two texts share."""
+    """Return one splice, of what lies between the beginning and the end that two texts share."""
     room = min(len(old), len(new))
     start = bisect_left(range(room), True, key=lambda at: not old.startswith(new[: at + 1]))
     end = bisect_left(range(room - start), True, key=lambda at: not old.endswith(new[-at - 1 :]))

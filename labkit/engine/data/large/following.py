@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Mapping
 from itertools import compress, count
-from operator import is_
+from operator import is_, itemgetter
 from typing import Any
 
 from labkit.engine.data.definition import COLLECTIONS, SCALARS
@@ -123,11 +123,12 @@ class Follower(Copier, Snapshot):
 
     def is_shared(self, entry: Entry, others: Iterable[Snapshot]) -> bool:
         """Return whether this value has an object twice, or another value has it too."""
-        if not entry.parents:
-            return False
         key = id(entry.original)
-        is_elsewhere = any(key in other.copies for other in others if other is not self)
-        return is_elsewhere or sum(entry.parents.values()) > 1
+        if any(key in other.copies for other in others if other is not self):
+            return True
+        while sum(entry.parents.values()) == 1:
+            (entry,) = entry.parents
+        return bool(entry.parents)
 
     def update(self, value: Any, earlier_copies: Mapping[int, Copy]) -> None:
         """Take the next snapshot. If this raises an exception, the follower is of no more use.
@@ -137,14 +138,24 @@ class Follower(Copier, Snapshot):
             earlier_copies: The copies that the snapshot shares where they are still right.
         """
         self._adopt(value)
-        self._mark_stale(self._changed or self._find_changed())
-        self._changed = []
+        changed, self._changed = self._changed, []
         self.earlier_copies = earlier_copies
         self.known = {}
         self.renewed = []
         self._children = []
-        self.value = self.copy(value)
-        self._relink(self._top, self._children)
+        root = self._entries.get(id(value))
+        if len(self._entries) == 1 and root and root.table and _base_if_long(value):
+            # Most large values are one table with nothing in it that could be stale.
+            self._open = {root}
+            self._parents_of_stale = self._stale = set()
+            self._renew_table(root, root.table.base)
+            self._open = set()
+            self.renewed.append(root)
+            self.value = root.snapshot
+        else:
+            self._mark_stale(changed or self._find_changed())
+            self.value = self.copy(value)
+            self._relink(self._top, self._children)
         self._drop_unreachable()
         self._blocks.settle()
         self.earlier_copies = {}
@@ -163,10 +174,11 @@ class Follower(Copier, Snapshot):
         return True
 
     def _find_changed(self) -> list[Entry]:
-        changed = [
-            entry for entry, table in self._tables.items() if not table.is_current(entry.original)
-        ]
-        return changed + self._blocks.changed()
+        changed = self._blocks.changed() if len(self._entries) > len(self._tables) else []
+        for entry, table in self._tables.items():
+            if not table.is_current(entry.original):
+                changed.append(entry)
+        return changed
 
     def _mark_stale(self, changed: list[Entry]) -> None:
         self._stale = set()
@@ -230,24 +242,17 @@ class Follower(Copier, Snapshot):
         if entry in self._parents_of_stale:
             seen = tuple(map(self._with_stale_marks, seen))
         alignment = align(seen, columns_of(entry.original, base))
-        copied = tuple(map(self._copy_column, table.copied, alignment.new, (alignment,) * 2))
-        lost_items = [
-            item
-            for column in table.seen
-            for start, stop, _, _ in alignment.regions
-            for item in column[start:stop]
-        ]
-        for old_index, index in alignment.reassigned:
-            lost_items.append(table.seen[1][old_index])
-            (copied[1][index],) = self.copy_all([alignment.new[1][index]])
+        copied = self._copied_columns(table, alignment)
+        if table.child_count:
+            table.child_count -= self._unlink_items(entry, _lost_items(table.seen, alignment))
         self._link(entry, self._children)
-        table.child_count += len(self._children) - self._unlink_items(entry, lost_items)
+        table.child_count += len(self._children)
 
         old_snapshot = entry.snapshot
         entry.snapshot = _collection_like(entry.original, copied, table.child_count)
         if is_known:
             of_copies = Alignment(table.copied, copied, alignment.regions, alignment.reassigned)
-            self.known[id(entry.snapshot)] = Known(old_snapshot, of_copies)
+            self.known[id(entry.snapshot)] = (old_snapshot, of_copies)
         table.seen, table.copied = alignment.new, copied
         self._register_table(entry)
 
@@ -257,14 +262,24 @@ class Follower(Copier, Snapshot):
             marked[index] = _STALE
         return marked
 
-    def _copy_column(self, copied: list[Any], live: list[Any], alignment: Alignment) -> list[Any]:
-        result = copied.copy()
-        new_items = [self.copy_all(live[start:stop]) for _, _, start, stop in alignment.regions]
-        for (start, stop, _, _), items in zip(
-            alignment.regions[::-1], new_items[::-1], strict=True
-        ):
-            result[start:stop] = items
-        return result
+    def _copied_columns(self, table: _Table, alignment: Alignment) -> Columns:
+        live = alignment.new
+        replacements = []
+        for old_start, old_stop, start, stop in alignment.regions:
+            for number, column in enumerate(live):
+                replacements.append(
+                    (number, old_start, old_stop, self.copy_all(column[start:stop]))
+                )
+        for old_index, index in alignment.reassigned:
+            replacements.append((1, old_index, old_index + 1, self.copy_all([live[1][index]])))
+        if not (table.child_count or self._children):
+            return live  # Each item is its own copy.
+
+        copied = tuple(map(list, table.copied))
+        replacements.sort(key=itemgetter(1, 2), reverse=True)
+        for number, start, stop, items in replacements:
+            copied[number][start:stop] = items
+        return copied
 
     def _register_table(self, entry: Entry) -> None:
         """Offer a long list's copy to other attributes. They would not recognize any other kind."""
@@ -312,6 +327,14 @@ class Follower(Copier, Snapshot):
                 entry.original = entry.snapshot = entry.watch = None
 
 
+def _lost_items(seen: Columns, alignment: Alignment) -> list[Any]:
+    items = [seen[1][index] for index, _ in alignment.reassigned]
+    for start, stop, _, _ in alignment.regions:
+        for column in seen:
+            items += column[start:stop]
+    return items
+
+
 def _attributes(value: Any) -> dict[str, Any]:
     layout = layout_of(type(value))
     return {} if layout is None else attributes_of(value, layout)
@@ -319,7 +342,10 @@ def _attributes(value: Any) -> dict[str, Any]:
 
 def _base_if_long(value: Any) -> Any:
     """Return the standard class of a long collection that can change, and None for all else."""
-    layout = layout_of(type(value))
+    kind: type = type(value)
+    if kind in _MUTABLE_BASES and kind is not OrderedDict:
+        return kind if len(value) > SMALL_SIZE else None
+    layout = layout_of(kind)
     if layout is None or layout.base not in _MUTABLE_BASES:
         return None
     is_long = layout.base.__len__(value) > SMALL_SIZE and not attributes_of(value, layout)
@@ -327,7 +353,7 @@ def _base_if_long(value: Any) -> Any:
 
 
 def _converts_itself(value: Any) -> bool:
-    """Return whether `plain` asks a value's own methods, which its snapshot may not answer alike."""
+    """Return whether `plain` calls a value's own methods, which may not work on its snapshot."""
     if isinstance(value, tuple):
         return False
     return has_plain_items(value) or isinstance(value, str) or hasattr(type(value), "tolist")

@@ -108,7 +108,7 @@ def _lazy_class(kind: type) -> type:
 
 
 def joined[D: dict[Any, Any]](kind: type[D], *dicts: dict[Any, Any]) -> D:
-    """Return the union of some dicts as an instance of a class, and rebuild none of their values."""
+    """Return the union of some dicts as an instance of a class, without rebuilding any value."""
     for data in dicts:
         if isinstance(data, Lazy):
             break

@@ -2,27 +2,18 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable
-from typing import NamedTuple
+from operator import itemgetter
 
 from labkit.errors import BudgetExceeded
 
-# In values, as `size_of` counts them. One takes up to about 40 bytes, so a run stops before these
+# In values, as `recorded_size` counts them. One takes up to about 40 bytes, so a run stops before these
 # take 1 GB. A log of 10,000 Raft entries on three nodes and their disks is a twentieth of this.
 MAX_RECORDED_VALUES = 25_000_000
 
 
 class TooMuchRecorded(BudgetExceeded):
     """A run has passed `MAX_RECORDED_VALUES`. Even a correct program can, so it is no violation."""
-
-
-class Place(NamedTuple):
-    """An attribute of a node, or a key of its disk as the trace shows it."""
-
-    node: str
-    name: str
-    is_on_disk: bool = False
 
 
 class RecordingLimit:
@@ -35,13 +26,14 @@ class RecordingLimit:
 
     def __init__(self, defer: Callable[[Callable[[], None]], None]):
         self._defer = defer
-        self._counts: Counter[Place] = Counter()
+        self._counts: dict[tuple[str, bool, str], int] = {}
         self._total = 0
         self._is_stopping = False
 
-    def count(self, place: Place, value_count: int) -> None:
-        """Count recorded values, and stop the run if there are too many."""
-        self._counts[place] += value_count
+    def count(self, node: str, is_on_disk: bool, name: str, value_count: int) -> None:
+        """Count the values of an attribute or a disk's key. Stop the run if there are too many."""
+        place = (node, is_on_disk, name)
+        self._counts[place] = self._counts.get(place, 0) + value_count
         self._total += value_count
         if self._total > MAX_RECORDED_VALUES and not self._is_stopping:
             self._is_stopping = True
@@ -49,12 +41,12 @@ class RecordingLimit:
 
     def _stop(self) -> None:
         self._is_stopping = False
-        ((place, value_count),) = self._counts.most_common(1)
-        if place.is_on_disk:
-            largest = f"the key `{place.name}` on the disk of {place.node}"
+        (node, is_on_disk, name), value_count = max(self._counts.items(), key=itemgetter(1))
+        if is_on_disk:
+            largest = f"the key `{name}` on the disk of {node}"
             advice = "Write only what has changed, under a key of its own"
         else:
-            largest = f"the attribute `{place.name}` of {place.node}"
+            largest = f"the attribute `{name}` of {node}"
             advice = (
                 "Change less of it in each step, or put an underscore before its name, so that "
                 "rules and pictures do not get it"

@@ -26,7 +26,7 @@ from labkit.engine.data.snapshots import (
 
 TEXTS = (str, bytes, bytearray)
 # A text counts as one value for each of this many characters, which take about as much memory.
-_CHARACTERS_PER_VALUE = 32
+CHARACTERS_PER_VALUE = 32
 
 
 class Patch(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True, gc=False):
@@ -90,8 +90,13 @@ class Draft:
                 raise BadPatch("it has both a whole value and changes")
             return patch.value
 
+        kind = type(value)
+        if (kind is list or kind is dict) and id(value) in self._copies:  # as below, but sooner
+            self._patch_items(value, kind, patch)
+            return value
+
         is_copy = self._copies.pop(id(value), None) is not None
-        if type(value) in TEXTS:
+        if kind in TEXTS:
             result = _patched_text(value, patch)
         else:
             result = self._patched_object(value, patch, is_copy)
@@ -254,17 +259,17 @@ def with_items(value: Any, items: Any) -> Any:
 def length_of(value: Any) -> int:
     """Count the values that a collection or a text holds itself. Anything else counts as one."""
     if type(value) in TEXTS:
-        return len(value) // _CHARACTERS_PER_VALUE
+        return len(value) // CHARACTERS_PER_VALUE
     if type(value) is list or type(value) is dict:
         return len(value)
     layout = layout_of(type(value))
     return layout.base.__len__(value) if layout and hasattr(layout.base, "__len__") else 1
 
 
-def size_of(value: Any, limit: float = float("inf")) -> int:
-    """Count the values in a snapshot, in JSON data or in a patch, at any depth, keys included.
+def size_of(value: Any, limit: int) -> int:
+    """Count the values in a snapshot or in JSON data, at any depth, keys included.
 
-    Counting stops soon after it has passed `limit`. A value that contains itself needs a limit.
+    Counting stops soon after it has passed `limit`.
     """
     size = 0
     pending = [value]
@@ -272,10 +277,10 @@ def size_of(value: Any, limit: float = float("inf")) -> int:
         item = pending.pop()
         kind: type = type(item)
         if kind is str or kind is bytes or kind is bytearray:
-            size += 1 + len(item) // _CHARACTERS_PER_VALUE
+            size += 1 + len(item) // CHARACTERS_PER_VALUE
         elif kind in SCALARS:
             size += 1
-        elif limit < float("inf") and length_of(item) > limit:
+        elif length_of(item) > limit:
             return size + length_of(item)
         else:
             size += 1
@@ -289,10 +294,6 @@ def _parts(value: Any) -> Iterable[Any]:
         return value  # type: ignore[no-any-return]
     if kind is dict:
         return chain(value, value.values())
-    if isinstance(value, Patch):
-        if value.value is not UNSET:
-            return (value.value,)
-        return chain.from_iterable(msgspec.structs.astuple(value)[1:])
     layout = None if is_constant(kind) else layout_of(kind)
     if layout is None:
         return ()

@@ -11,7 +11,7 @@ from msgspec import UNSET
 from labkit.engine.data.large.conversion import ToJson
 from labkit.engine.data.large.diffing import Differ, diff
 from labkit.engine.data.large.following import Entry, Follower
-from labkit.engine.data.large.patch import ObjectPatch, Patch, length_of, size_of
+from labkit.engine.data.large.patch import CHARACTERS_PER_VALUE, ObjectPatch, Patch, length_of
 from labkit.engine.data.large.versions import Series
 from labkit.engine.data.snapshots import Snapshot, compares_identity, earlier_copies_in, is_same
 from labkit.engine.data.values import plain_or_class_name
@@ -30,6 +30,7 @@ _WORTHWHILE_PATCHES = 8
 Count = Callable[[str, int], None]
 
 _encode = msgspec.msgpack.Encoder().encode
+_encode_json = msgspec.json.Encoder().encode
 
 
 class Gauge:
@@ -58,7 +59,7 @@ class Gauge:
         spent = self._spent[name] = self._spent.get(name, 0) + size
         if spent < BUDGET_BYTES:
             return False
-        self.count(name, max(size_of(shown), copied_count))
+        self.count(name, max(recorded_size(shown), copied_count))
         return spent >= self._next_tries.get(name, 0)
 
     def give_up(self, name: str, patch_count: int) -> None:
@@ -115,11 +116,13 @@ class LargeValue:
             else:
                 data[name] = shown_patch.value
                 self._shown[name] = Series(shown_patch.value)
-        shown_count = sum(map(recorded_size, shown.values()))
+            self._count(recorded_size(shown_patch))
         if patch is None:
-            self._count(shown_count)
             return None
-        self._count(max(shown_count, _VERSION_OVERHEAD + _item_count(patch)))
+        if (
+            type(patch) is ObjectPatch or patch.edit or not shown
+        ):  # It may change what is not shown.
+            self._count(_item_count(patch))
         self.patch_count += 1
         self.snapshot = self._previous = snapshot
         return self._own.add(patch)
@@ -188,13 +191,15 @@ class LargeAttribute(LargeValue):
         except Exception:  # It contains itself, or one of the program's methods has raised.
             return False
 
-        for name in [name for name in self._shown if name not in shown_values]:
-            del self._shown[name]
-            data[name] = None
+        if self._shown.keys() != shown_values.keys():
+            for name in [name for name in self._shown if name not in shown_values]:
+                del self._shown[name]
+                data[name] = None
         version = self._add(follower.value, patch, shown_patches, data)
         if patch is not None:
             exact[self._name] = version
-            self._note_rebuilt(differ)
+            if len(follower) > 1 or type(patch) is ObjectPatch:
+                self._note_rebuilt(differ)
         return True
 
     def repeat_picture(self, data: dict[str, Any]) -> None:
@@ -203,6 +208,8 @@ class LargeAttribute(LargeValue):
 
     def keep_identities(self, snapshots: Iterable[Snapshot], exact: dict[str, Any]) -> None:
         """Record the own value whole if two references to an object would become unequal."""
+        if not self._rebuilt:
+            return
         self._rebuilt = {entry for entry in self._rebuilt if entry.parents}
         if any(self.follower.is_shared(entry, snapshots) for entry in self._rebuilt):
             self.snapshot = exact[self._name] = self.follower.value
@@ -238,9 +245,14 @@ class LargeAttribute(LargeValue):
         return {name: patch for name, patch in patches.items() if patch is not None}
 
 
-def recorded_size(patch: Patch) -> int:
-    """Return how many values the patch of some JSON data adds to a trace."""
-    return _VERSION_OVERHEAD + size_of(patch)
+def recorded_size(shown: Any) -> int:
+    """Return about how many values some JSON data or its patch adds to a trace, keys included."""
+    try:
+        text = _encode_json(shown)
+    except UnicodeEncodeError:  # a lone surrogate
+        text = ascii(shown).encode()
+    separator_count = text.count(b",") + text.count(b":")
+    return _VERSION_OVERHEAD + separator_count + len(text) // CHARACTERS_PER_VALUE
 
 
 def _item_count(patch: Patch) -> int:

@@ -114,10 +114,9 @@ class PatchReader:
 
         latest = self._latest[_owner(kind, node)]
         for name, value in held_items(values):
-            if type(value) is list or type(value) is dict:
-                latest[name] = value.copy()  # A rule may change the event's own.
-            elif not (patches and name in patches):
-                latest[name] = value
+            if not (patches and name in patches):
+                # A rule may change the event's own list or dict.
+                latest[name] = value.copy() if type(value) in (list, dict) else value
         if not patches:
             return data
 
@@ -145,7 +144,9 @@ def _next_version(latest: dict[str, Any], name: str, count: int, patch: Patch) -
     if patch.value is not UNSET:
         raise BadPatch("a whole value belongs in the event's data")
     _check_keys(patch)
-    return series.add(patch)
+    version = series.add(patch)
+    _ = series.latest  # This applies the patch.
+    return version
 
 
 def _check_keys(patch: Patch) -> None:

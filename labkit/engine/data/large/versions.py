@@ -32,6 +32,7 @@ class Series:
         value = _with_outer_copies(value)
         self.patches = [Patch(value=value)]
         self._draft = Draft(value)
+        self._drafted_index = 0
         self._keyframes = [value]
         self._keyframe_indices = [0]
         # Reading in order goes on from the version that was rebuilt last.
@@ -44,24 +45,37 @@ class Series:
 
     @property
     def latest(self) -> Any:
-        """The newest version. It is valid only until the next is added, and must not be changed."""
+        """The newest version. It is valid only until the next is added, and must not be changed.
+
+        Raises:
+            BadPatch: A patch does not fit. The series is then of no more use.
+        """
+        self._draft_up_to(len(self.patches) - 1)
         return self._draft.value
 
     def add(self, patch: Patch) -> Version:
-        """Add the next version. After `BadPatch`, no further one may be added."""
-        self._draft.apply(patch)
-        index = len(self.patches)
+        """Add the next version."""
         self.patches.append(patch)
-        patch_count = index - self._keyframe_indices[-1]
-        if self._draft.copied <= patch_count * _KEYFRAME_VALUES_PER_PATCH:
-            self._keyframes.append(self._draft.value)
-            self._keyframe_indices.append(index)
-            self._draft = Draft(self._draft.value)
-        return Version(self, index)
+        return Version(self, len(self.patches) - 1)
+
+    def _draft_up_to(self, index: int) -> None:
+        """Apply patches to the draft, and keep some of its versions as keyframes."""
+        while self._drafted_index < index:
+            self._drafted_index += 1
+            self._draft.apply(self.patches[self._drafted_index])
+            patch_count = self._drafted_index - self._keyframe_indices[-1]
+            if self._draft.copied <= patch_count * _KEYFRAME_VALUES_PER_PATCH:
+                self._keyframes.append(self._draft.value)
+                self._keyframe_indices.append(self._drafted_index)
+                self._draft = Draft(self._draft.value)
 
     def rebuild(self, index: int) -> Any:
         """Return a version from which others are made. So it must not be changed."""
-        if index != self._rebuilt_index:
+        if index == self._rebuilt_index + 1:
+            self._rebuilt_value = applied(self._rebuilt_value, self.patches[index])
+            self._rebuilt_index = index
+        elif index != self._rebuilt_index:
+            self._draft_up_to(index)
             keyframe = bisect_right(self._keyframe_indices, index) - 1
             start, value = self._keyframe_indices[keyframe], self._keyframes[keyframe]
             if start < self._rebuilt_index < index:
