@@ -9,6 +9,8 @@ from __future__ import annotations
 import re
 from collections import Counter, deque
 from collections.abc import Iterator
+from itertools import compress, repeat
+from operator import is_not
 from typing import Any, NamedTuple
 
 from labkit.checkers.runs.evidence import cite, describe_step, describe_value
@@ -110,7 +112,11 @@ def _differences(new: Any, old: Any) -> Iterator[tuple[Any, list[Any], Any, Any]
     """Yield each differing item's place, its key (in a list, both entries), and both values."""
     left = _items_of(new)
     right = _items_of(old)
-    places = [at for at in left | right if not is_same(left.get(at, ...), right.get(at, ...))]
+    both = left | right
+    # Most items of two versions are the very same objects, which this skips without Python code.
+    are_others = map(is_not, map(left.get, both, repeat(...)), map(right.get, both, repeat(...)))
+    candidates = compress(both, are_others)
+    places = [at for at in candidates if not is_same(left.get(at, ...), right.get(at, ...))]
     if isinstance(new, set | frozenset) or isinstance(old, set | frozenset):
         places.sort(key=_words)
     for at in places:

@@ -133,19 +133,23 @@ def list_types_in(data: dict[str, Any]) -> Iterator[tuple[str, ListType]]:
         return
     for name, value in held_items(data.exact):
         kind: type = type(value)
-        fields: dict[str, Any] = {}
         if kind in _LIST_TYPES:
             yield str(name), _LIST_TYPES[kind]
         elif isinstance(value, tuple):
             yield str(name), "tuple"
-        elif kind is Version:  # Only what a patch replaces whole can have a new type.
-            if type(value.patch) is ObjectPatch:
-                fields = {field: inner.value for field, inner in value.patch.attributes}
-        elif kind is not dict and (layout := layout_of(kind)):
-            fields = attributes_of(value, layout)
-        for field, item in fields.items():
-            if type(item) in _LIST_TYPES:
-                yield f"{name}.{field}", _LIST_TYPES[type(item)]
+        elif kind is not dict:
+            for field, item in _new_attributes(value).items():
+                if type(item) in _LIST_TYPES:
+                    yield f"{name}.{field}", _LIST_TYPES[type(item)]
+
+
+def _new_attributes(value: Any) -> dict[str, Any]:
+    """Return an object's attributes. Of a `Version`, only those that are replaced whole count."""
+    if type(value) is Version:
+        patches = value.patch.attributes if type(value.patch) is ObjectPatch else ()
+        return {name: patch.value for name, patch in patches}
+    layout = layout_of(type(value))
+    return {} if layout is None else attributes_of(value, layout)
 
 
 def updated[D: dict[str, Any]](kind: type[D], attributes: D, data: dict[str, Any], form: Form) -> D:
@@ -192,7 +196,11 @@ class NodeState(dict[str, Any]):
     def __getitem__(self, name: str) -> Any:
         if name not in self:
             self._check_missing(name)
-        return _refuse_opaque(super().__getitem__(name))
+        value = super().__getitem__(name)
+        # `dict(state)` reads each value of a `Lazy` dict here. An `Opaque` still refuses its uses.
+        if type(value) is Opaque and not isinstance(self, Lazy):
+            value.refuse()
+        return value
 
     def get(self, name: str, default: Any = None) -> Any:
         if name not in self:

@@ -121,6 +121,13 @@ class Follower(Copier, Snapshot):
     def move_to(self, replacement: Any) -> bool:
         return self._adopt(replacement) and self.is_current()
 
+    def entries_of(self, snapshot_ids: set[int]) -> list[Entry]:
+        """Return the entries whose latest copies have these ids."""
+        entries = [entry for entry in self.renewed if id(entry.snapshot) in snapshot_ids]
+        if len(entries) == len(snapshot_ids):
+            return entries
+        return [entry for entry in self._entries.values() if id(entry.snapshot) in snapshot_ids]
+
     def is_shared(self, entry: Entry, others: Iterable[Snapshot]) -> bool:
         """Return whether this value has an object twice, or another value has it too."""
         key = id(entry.original)

@@ -220,9 +220,7 @@ class LargeAttribute(LargeValue):
     def _note_rebuilt(self, differ: Differ) -> None:
         ids = {id(result) for result in differ.results.values() if compares_identity(type(result))}
         if ids:
-            self._rebuilt.update(
-                entry for entry in self.follower.renewed if id(entry.snapshot) in ids
-            )
+            self._rebuilt.update(self.follower.entries_of(ids))
 
     def _shown_patches(
         self, shown_values: dict[str, Any], patch: Patch | None, differ: Differ

@@ -17,6 +17,7 @@ from labkit.engine.data.snapshots import attributes_of, layout_of
 _KEYFRAME_VALUES_PER_PATCH = 8
 # Readers get the same object for any of this many versions, such as a step's `before` and `after`.
 _MAX_LENT_VALUES = 3
+_MAX_REBUILT = 12  # enough to halve the distance between the keyframes of 30,000 items
 _MUTABLE_COLLECTIONS = (list, dict, set, deque)
 
 
@@ -35,9 +36,7 @@ class Series:
         self._drafted_index = 0
         self._keyframes = [value]
         self._keyframe_indices = [0]
-        # Reading in order goes on from the version that was rebuilt last.
-        self._rebuilt_index = 0
-        self._rebuilt_value = value
+        self._rebuilt = [(0, value)]  # the versions from which reading goes on, in order
         self._lent_values: dict[int, Any] = {}
         # Another series, and the last version at which this one was found equal to it.
         self._equality: tuple[object, int, int] | None = None
@@ -71,20 +70,31 @@ class Series:
 
     def rebuild(self, index: int) -> Any:
         """Return a version from which others are made. So it must not be changed."""
-        if index == self._rebuilt_index + 1:
-            self._rebuilt_value = applied(self._rebuilt_value, self.patches[index])
-            self._rebuilt_index = index
-        elif index != self._rebuilt_index:
-            self._draft_up_to(index)
-            keyframe = bisect_right(self._keyframe_indices, index) - 1
-            start, value = self._keyframe_indices[keyframe], self._keyframes[keyframe]
-            if start < self._rebuilt_index < index:
-                start, value = self._rebuilt_index, self._rebuilt_value
+        rebuilt = self._rebuilt
+        start, value = rebuilt[-1]
+        if start == index:
+            return value
+        if start == index - 1:
+            value = applied(value, self.patches[index])
+            rebuilt[-1] = (index, value)
+            return value
+
+        self._draft_up_to(index)
+        keyframe = bisect_right(self._keyframe_indices, index) - 1
+        first = self._keyframe_indices[keyframe]
+        rebuilt[:] = [entry for entry in rebuilt[-_MAX_REBUILT:] if first <= entry[0] <= index]
+        start, value = rebuilt[-1] if rebuilt else (first, self._keyframes[keyframe])
+        # Each stop halves the distance. So reading backwards applies each patch only a few times.
+        while start < index:
+            stop = index - (index - start) // 2
             draft = Draft(value)
-            for patch in self.patches[start + 1 : index + 1]:
+            for patch in self.patches[start + 1 : stop + 1]:
                 draft.apply(patch)
-            self._rebuilt_index, self._rebuilt_value = index, draft.value
-        return self._rebuilt_value
+            start, value = stop, draft.value
+            rebuilt.append((start, value))
+        if not rebuilt:
+            rebuilt.append((start, value))
+        return value
 
     def lend(self, index: int) -> Any:
         """Return a version for a reader, who can change its outer collections without harm."""
