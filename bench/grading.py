@@ -26,27 +26,14 @@ from pathlib import Path
 from statistics import fmean, median
 from typing import Any
 
-import nbformat
-
 from bench.peers import bare
+from bench.submissions import hand_in
 from labkit.authoring.mutation import MutationSuite
 from labkit.authoring.seeds import read_key
-from labkit.catalog import cells, current_course
+from labkit.catalog import current_course
 
 ROOT = Path(__file__).parents[1]
 KINDS = ["right"] * 10 + ["mistake"] * 8 + ["cheat", "untouched"]
-
-
-def hand_in(exercise: str, program: str, path: Path) -> None:
-    """Write the exercise's notebook with this program in its last solution cell, and nothing in the
-    others.
-    """
-    notebook = nbformat.read(current_course().lab(exercise).notebook, as_version=4)
-    *others, last = [cell for cell in notebook.cells if cells.role(cell) == "solution"]
-    for cell in others:
-        cell.source = "pass"
-    last.source = program
-    nbformat.write(notebook, path)
 
 
 def graded(programs: Mapping[str, tuple[str, str]]) -> tuple[dict[str, Any], float]:

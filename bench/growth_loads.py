@@ -1,7 +1,7 @@
 """Programs whose state grows with each write, in the shapes that people give it."""
 
 from collections import defaultdict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -87,10 +87,12 @@ class Journal(Replica):
 
     def start(self) -> None:
         self._log: list[tuple[str, int]] = []
+        self.count = 0
 
     def write(self, key: str, value: int) -> None:
         self._log.append((key, value))
         self.disk["log"] = self._log
+        self.count += 1
 
 
 def _replica(empty: Callable[[], Any], write: Callable[[Any, str, int], object]) -> type[Node]:
@@ -125,6 +127,18 @@ SHAPES: dict[str, type[Node]] = {
 def request(shape: str, number: int) -> Put:
     """Return a client's write. Raft's all have one key, so that only its log grows."""
     return Put("x" if shape == "raft" else f"k{number}", number)
+
+
+def writes_in(shape: str, state: Mapping[str, Any]) -> int:
+    """Return about how many writes a node has taken, from the attributes that a rule gets."""
+    if shape == "disk":
+        return int(state["count"])
+    value = state[{"raft": "log", "part": "store.data"}.get(shape, "data")]
+    if shape == "defaultdict":
+        return sum(map(len, value.values()))
+    if shape == "queue":
+        return 2 * len(value)
+    return len(value.rows if shape == "object" else value)
 
 
 def run(shape: str, write_count: int) -> Cluster:

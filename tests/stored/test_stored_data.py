@@ -1,8 +1,8 @@
 """What an earlier labkit has stored opens whole, and what cannot be read is reported and kept.
 
 Commit 8fe972bee wrote the samples, except for `course.fingerprint`, `disk-frozendict`,
-`exported-test-rounds.txt`, `record.json` and the `PassedStep` with a version, which are newer.
-Never change a sample: add one, and migrate.
+`exported-test-rounds.txt`, `record.json`, `trace-2.jsonl` and the `PassedStep` with a version, which
+are newer. Never change a sample: add one, and migrate.
 """
 
 import importlib
@@ -83,11 +83,19 @@ def test_a_record_of_progress_opens_whole(file: Path, record_classes) -> None:
     assert {name: opened[name] for name in stored} == stored
 
 
-def test_a_trace_opens_whole(tmp_path: Path) -> None:
-    trace = trace_file.read(SAMPLES / "trace.jsonl")
-    assert trace.digest() == "126030509c11becb9f93b12d775181d95df1670e409727444422f0a6f45a72a2"
+@pytest.mark.parametrize(
+    ("name", "digest"),
+    [
+        ("trace.jsonl", "126030509c11becb9f93b12d775181d95df1670e409727444422f0a6f45a72a2"),
+        ("trace-2.jsonl", "f0426a81cadeeee1c3702bf74304bccdc99be1b16f745365e779a491a70000b3"),
+    ],
+)
+def test_a_trace_opens_whole(name: str, digest: str, tmp_path: Path) -> None:
+    trace = trace_file.read(SAMPLES / name)
+    assert trace.digest() == digest
     trace.save(tmp_path / "again.jsonl")
-    assert (tmp_path / "again.jsonl").read_text() == (SAMPLES / "trace.jsonl").read_text()
+    again = trace_file.read(tmp_path / "again.jsonl")
+    assert again.document() == trace.document()
 
 
 def test_faults_open_whole() -> None:

@@ -340,7 +340,7 @@ class StepReader:
         self._envelopes: dict[int | None, Envelope] = {}  # by message id
         self._judged_name: Callable[[type], str] = cache(judged_name)
         # Each node's attributes after its last step.
-        self._attributes: dict[str, Attributes] = defaultdict(self._attributes_class)
+        self._attributes: dict[str, Fields] = defaultdict(self._attributes_class)
 
     def forget(self, envelope: Envelope) -> None:
         """Free a message that has arrived or was lost, and its links to everything before it."""

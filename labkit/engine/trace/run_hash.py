@@ -22,7 +22,7 @@ def run_hash(trace: Trace) -> str:
     since the referee and a cluster may record the same run in different ways.
     """
     result = hashlib.sha256(encode_for_hash(list(trace.nodes)))
-    latest: dict[tuple[bool, str | None, str], Any] = {}
+    latest: dict[tuple[bool, Any, str], Any] = {}
     for _, *fields, data in trace:
         _, kind, node, *_ = fields
         if kind in KINDS_WITH_VALUES:

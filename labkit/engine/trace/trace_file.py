@@ -1,7 +1,7 @@
 """Traces in files, as JSON lines.
 
 The first line is the header. Each further line is an array of the seven values of one event, as
-plain data, and of an eighth if the event has patches of large values. See docs/trace.md.
+plain data, and of an eighth if the event has patches of large values. See docs/architecture.md.
 """
 
 from __future__ import annotations

@@ -297,7 +297,7 @@ class NodeStates:
             watcher = Watcher(harness.process.node, substitute=self._value_for_rules)
             # The data is empty, but has exact values, if all attributes are the class's.
             if (data := watcher.changes()) is not None:
-                state.attributes = changes.updated(changes.NodeState, state.attributes, data, "own")
+                state.attributes.update(changes.read(data, "own"))
         return Effect(event, index, state.sent)
 
     def _value_for_rules(self, value: Any) -> Any:

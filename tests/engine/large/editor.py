@@ -1,6 +1,7 @@
-"""A node that edits values of every shape at random. It imports no test, so a sandbox can run it."""
+"""A node that edits values of every shape at random. A sandbox can run this file, too."""
 
 import enum
+from builtins import frozendict
 from collections import Counter, OrderedDict, UserDict, defaultdict, deque
 from dataclasses import dataclass, field, replace
 from datetime import date

@@ -162,6 +162,9 @@ def test_a_dict_with_versions_acts_like_any_other():
         data = event.data
         copies = [dict(data), {**data}, data | {}, {} | data, data.copy(), dict(data.items())]
         copies += [copy.copy(data), copy.deepcopy(data), pickle.loads(pickle.dumps(dict(data)))]
-        copies += [dict(zip(data, data.values(), strict=True)), {key: data.get(key) for key in data}]
+        copies += [
+            dict(zip(data, data.values(), strict=True)),
+            {key: data.get(key) for key in data},
+        ]
         assert all(json.dumps(each) == json.dumps(expected.data) for each in copies)
         assert repr(data) == repr(expected.data)

@@ -47,7 +47,7 @@ class _Table:
     def __init__(self, base: Any):
         self.base = base
         self.seen: Columns = ([], []) if issubclass(base, dict) else ([],)
-        self.copied = self.seen
+        self.copied: Columns = self.seen
         self.child_count = 0  # of the contents that have entries
 
     def is_current(self, live: Any) -> bool:
@@ -90,6 +90,8 @@ class Follower(Copier, Snapshot):
         renewed: The entries that the last update has copied.
         has_plain_copies: Whether `plain` gives the same for a snapshot as for the value itself.
     """
+
+    copies: dict[int, Copy]
 
     def __init__(self, name: str):
         super().__init__(name, {}, None)

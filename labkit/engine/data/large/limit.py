@@ -7,8 +7,8 @@ from operator import itemgetter
 
 from labkit.errors import BudgetExceeded
 
-# In values, as `recorded_size` counts them. One takes up to about 40 bytes, so a run stops before these
-# take 1 GB. A log of 10,000 Raft entries on three nodes and their disks is a twentieth of this.
+# A value takes up to about 40 bytes, so a run stops before these take 1 GB. A log of 10,000 Raft
+# entries on three nodes and their disks is about a tenth of this.
 MAX_RECORDED_VALUES = 25_000_000
 
 

@@ -1,7 +1,7 @@
 """`Patch`: what turns one version of a value into the next, and the `Draft` that applies it.
 
-The same patches serve JSON data and the snapshots of a node's own values. docs/trace.md describes
-those of JSON data, which files hold. The player applies them in `frontend/data/patches.js`.
+The same patches serve JSON data and the snapshots of a node's own values. Files and pages hold
+those of JSON data, which the player applies in `frontend/data/patches.js`.
 """
 
 from __future__ import annotations

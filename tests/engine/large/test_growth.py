@@ -1,0 +1,186 @@
+"""A step adds what it has changed to the trace, and a run that records too much is stopped."""
+
+import gc
+import json
+import sys
+from collections import OrderedDict, deque
+from dataclasses import dataclass, replace
+
+import msgspec
+import pytest
+
+from bench import growth_loads
+from labkit import BudgetExceeded, Cluster, Node, Trace
+from labkit.engine.data.large import limit
+from labkit.engine.data.large.patch import Patch
+from labkit.explore import SystemModel, explore
+
+pytestmark = pytest.mark.usefixtures("slow")
+
+
+@dataclass(frozen=True)
+class State:
+    term: int
+    log: tuple
+
+
+def ticking(start, change):
+    """Return a node whose attribute `data` begins as `start()`, and changes every second."""
+
+    class Ticking(Node):
+        def start(self):
+            self._count = 0
+            self.data = start()
+            self.every(1.0, self.tick)
+
+        def tick(self):
+            self._count += 1
+            change(self, self._count)
+
+    return Ticking
+
+
+def assign(make):
+    return lambda node, number: setattr(node, "data", make(node.data, number))
+
+
+def touch(node, number):
+    node.data[number] = None
+    node.data.move_to_end(number // 2 + 1)
+
+
+def rewrite_records(node, number):
+    log = node.disk.get("log", [])
+    node.disk["log"] = [*log[number % 2 :], {"number": number, "tags": ["a"]}, {"number": -number}]
+
+
+def rewrite_state(node, number):
+    node._log = [*getattr(node, "_log", []), {"number": number}]
+    node.disk["state"] = (number, None, node._log)
+
+
+PROGRAMS = {
+    "tuple": ticking(tuple, assign(lambda log, number: (*log, (number, "x")))),
+    "frozen": ticking(
+        lambda: State(0, ()),
+        assign(lambda state, n: replace(state, term=n, log=(*state.log, f"line {n}"))),
+    ),
+    "sorted dict": ticking(
+        dict, assign(lambda rows, n: dict(sorted((rows | {str(n * 7919 % 9973): n}).items())))
+    ),
+    "copied records": ticking(
+        list, assign(lambda rows, n: [*map(dict, rows[n % 2 :]), {"n": n}, {"n": -n}])
+    ),
+    "set of tuples": ticking(set, assign(lambda items, number: items | {(number, "n1")})),
+    "newest first": ticking(deque, lambda node, number: node.data.appendleft([number, "x"])),
+    "least recently used": ticking(OrderedDict, touch),
+    "text": ticking(str, assign(lambda text, number: f"{text}line {number}\n")),
+    "records on the disk": ticking(list, rewrite_records),
+    "tuple on the disk": ticking(list, rewrite_state),
+}
+
+
+def bytes_in(trace):
+    sizes = {}
+    pending = [values for _, values in trace.raw()]
+    while pending:
+        value = pending.pop()
+        if id(value) not in sizes and not isinstance(value, type):
+            sizes[id(value)] = sys.getsizeof(value)
+            pending += gc.get_referents(value)
+            if isinstance(value, Patch):  # The garbage collector does not look into one.
+                pending += msgspec.structs.astuple(value)
+    return sum(sizes.values())
+
+
+def last_line_lengths(trace, path):
+    trace.save(path)
+    return [len(line) for line in path.read_bytes().splitlines()[-100:]]
+
+
+@pytest.mark.parametrize("shape", growth_loads.SHAPES)
+def test_a_write_to_a_large_store_adds_a_short_line_to_the_file(shape, tmp_path):
+    trace = growth_loads.run(shape, 450).trace
+    assert max(last_line_lengths(trace, tmp_path / "run.jsonl")) < 400
+
+
+@pytest.mark.parametrize("shape", PROGRAMS)
+def test_a_step_adds_little_to_the_memory_and_to_the_file(shape, tmp_path):
+    cluster = Cluster(PROGRAMS[shape], size=1)
+    cluster.run(350)
+    before = bytes_in(cluster.trace)
+    cluster.run(50)
+    # A whole version takes at least 8 bytes for each of its 400 items, in each of two forms.
+    assert (bytes_in(cluster.trace) - before) / 50 < 4_000
+    assert max(last_line_lengths(cluster.trace, tmp_path / "run.jsonl")) < 400
+
+
+def test_a_rule_that_changes_an_outer_collection_spoils_no_other_version(tmp_path):
+    cluster = growth_loads.run("object", 400)
+    trace = cluster.trace
+    events = list(trace.select("state", node="n1"))[1:]
+    for count, event in enumerate(events, 1):
+        for rows in (event.data["data.rows"], trace.after(event.seq).state["n1"]["data"].rows):
+            assert type(rows) is dict
+            assert len(rows) == count
+            rows.clear()
+
+    cluster.client("c1").call("n1", growth_loads.request("object", 400))
+    assert len(trace.at(cluster.now).state["n1"]["data"].rows) == 401
+    trace.save(tmp_path / "run.jsonl")
+    opened = Trace.open(tmp_path / "run.jsonl")
+    assert len(opened.at(cluster.now).state["n1"]["data.rows"]) == 401
+
+
+def test_a_rule_can_copy_the_attributes_of_a_node_that_has_a_timer():
+    state = growth_loads.run("raft", 150).trace.at(100).state["n1"]
+    assert "election_timer" in state
+    assert len({**state}["log"]) == 151
+
+
+def scramble(node, number):
+    node.data = [(item * 31 + number) % 1009 for item in range(500)]
+
+
+def scramble_disk(node, number):
+    node.disk["table"] = [(item * 31 + number) % 1009 for item in range(500)]
+
+
+@pytest.fixture
+def low_limit(monkeypatch):
+    monkeypatch.setattr(limit, "MAX_RECORDED_VALUES", 20_000)
+
+
+@pytest.mark.usefixtures("low_limit")
+@pytest.mark.parametrize(
+    ("change", "name"),
+    [
+        (scramble, "the attribute `data` of n1"),
+        (scramble_disk, "the key `table` on the disk of n1"),
+    ],
+)
+def test_a_run_that_records_too_much_stops_and_names_the_largest_value(change, name):
+    cluster = Cluster(ticking(list, change), size=1)
+    with pytest.raises(BudgetExceeded, match=name):
+        cluster.run(1_000)
+    assert cluster.now < 200
+    assert not list(cluster.trace.select("error", "crash"))
+    assert json.dumps(cluster.trace.at(cluster.now).shown)
+
+    with pytest.raises(BudgetExceeded, match=name):
+        cluster.run(1_000)
+    Cluster(ticking(list, change), size=1, trace=False).run(300)
+
+
+@pytest.mark.usefixtures("low_limit")
+def test_a_search_stops_with_the_same_error_and_reports_no_violation():
+    with pytest.raises(BudgetExceeded, match="the attribute `data` of n1"):
+        model = SystemModel(clusters=1)
+        explore(ticking(list, scramble), lambda s: s.wait(300), [], model, runs=1, workers=1)
+
+
+@pytest.mark.usefixtures("low_limit")
+def test_events_and_small_values_do_not_count_towards_the_limit():
+    cluster = Cluster(ticking(list, assign(lambda _, number: [number] * 20)), size=1)
+    cluster.run(3_000)
+    assert cluster.now == 3_000
