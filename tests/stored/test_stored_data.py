@@ -1,8 +1,8 @@
 """What an earlier labkit has stored opens whole, and what cannot be read is reported and kept.
 
 Commit 8fe972bee wrote the samples, except for `course.fingerprint`, `disk-frozendict`,
-`exported-test-rounds.txt`, `record.json`, `trace-2.jsonl` and the `PassedStep` with a version, which
-are newer. Never change a sample: add one, and migrate.
+`exported-test-rounds.txt`, `record.json`, `trace-2.jsonl` and the `PassedStep` with a version,
+which are newer. Never change a sample: add one, and migrate.
 """
 
 import importlib
