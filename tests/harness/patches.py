@@ -18,6 +18,8 @@ def force_patches(monkeypatch: pytest.MonkeyPatch, *, small_size: int = 0) -> No
     """Patch every value from its first change on, but for its parts up to `small_size`."""
     for name in ("BUDGET_BYTES", "LARGE_BYTES", "_WORTHWHILE_PATCHES"):
         monkeypatch.setattr(recording, name, 0)
+    monkeypatch.setattr(recording, "_MIN_PATCH_SIZE", math.inf)
+    monkeypatch.setattr(disk_copies, "_MIN_WORK", math.inf)
     monkeypatch.setattr(watcher, "LARGE_BYTES", 0)
     monkeypatch.setattr(disk_copies, "FIRST_TRY", 1)
     monkeypatch.setattr(disk_copies, "MIN_SIZE", 0)

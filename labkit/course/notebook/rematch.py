@@ -146,7 +146,7 @@ class Rematch:
                 return self._replay(attack)
         except LabkitError as error:
             reason = ended(f"The cause: {error}")
-            if isinstance(error, BudgetExceeded):
+            if type(error) is BudgetExceeded:
                 reason = "Look for an endless loop, or a great many messages or timers."
             return Replayed(
                 kind="unplayable", headline="Your attack cannot be replayed", reason=reason

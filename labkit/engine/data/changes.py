@@ -190,6 +190,12 @@ def merged(first: dict[str, Any], second: dict[str, Any]) -> dict[str, Any]:
     return (Patched if isinstance(data, Lazy) else Abbreviated)(data, exact, deleted_names)
 
 
+class _ListedName(str):
+    """The name of an opaque attribute, as `keys` gives it. Like `items`, it finds the `Opaque`."""
+
+    __slots__ = ()
+
+
 class NodeState(dict[str, Any]):
     """A node's public attributes. Reading a private or an opaque one raises `Unreadable`."""
 
@@ -197,10 +203,16 @@ class NodeState(dict[str, Any]):
         if name not in self:
             self._check_missing(name)
         value = super().__getitem__(name)
-        # `dict(state)` reads each value of a `Lazy` dict here. An `Opaque` still refuses its uses.
-        if type(value) is Opaque and not isinstance(self, Lazy):
+        if type(value) is Opaque and type(name) is not _ListedName:
             value.refuse()
         return value
+
+    def keys(self) -> Any:
+        # `dict(state)` reads a `Lazy` dict by these keys, and must not fail because of a timer.
+        names = (
+            _ListedName(name) if type(value) is Opaque else name for name, value in held_items(self)
+        )
+        return dict.fromkeys(names).keys()
 
     def get(self, name: str, default: Any = None) -> Any:
         if name not in self:

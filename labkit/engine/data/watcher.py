@@ -206,8 +206,6 @@ class Watcher:
     def _abbreviated(
         self, kind: type[Abbreviated], data: dict[str, Any], exact: dict[str, Any]
     ) -> Abbreviated | None:
-        for large in self._large.values():
-            large.keep_identities(self._snapshots.values(), exact)
         if not (data or exact):
             return None
         has_deletions = not exact.keys() <= self._values.keys()
@@ -218,13 +216,15 @@ class Watcher:
         self, name: str, value: Any, data: dict[str, Any], exact: dict[str, Any], *, is_simple: bool
     ) -> None:
         """Record an attribute that is not a scalar or a flat collection, or was not until now."""
+        length = len(data)
         self._record_picture(name, value, data)
+        is_shown_anew = len(data) > length
         copied_count = self._record_value(name, value, exact)
         picture = self._pictures[name]
         if is_simple and name not in self._inherited_names:
             data |= self._pictures.pop(name)
-        if copied_count is not None:
-            self._measure(name, picture, copied_count)
+        if name in self._values and (is_shown_anew or copied_count is not None):
+            self._measure(name, picture, copied_count or 0)
 
     def _record_value(self, name: str, value: Any, exact: dict[str, Any]) -> int | None:
         """If an attribute's snapshot is new, add it to `exact`, and return its `value_count`."""
@@ -270,14 +270,13 @@ class Watcher:
             shown = {} if is_inherited else _shown_values(name, value, large.is_shown_whole())
             is_recorded = large.record(value, shown, self._snapshots.values(), data, exact)
         self._values[name] = large.snapshot
-        del self._snapshots[name]
         if not is_recorded:
             assert self._gauge is not None
             self._gauge.give_up(name, large.patch_count)
             self._pictures[name] = self._large.pop(name).picture()
             return False
 
-        self._snapshots[name] = large.follower
+        self._snapshots[name] = self._snapshots.pop(name)  # It is now the newest.
         # As in `_record`, a flat collection is shown again whenever it is another value.
         if name in exact and name not in data and name in shown and flat_snapshot(value):
             large.repeat_picture(data)

@@ -191,6 +191,7 @@ class Disk(MutableMapping[Any, Any]):
         self._write(self._first_keys[key], None, deleted=True)
         del self._data[key]
         del self._first_keys[key]
+        self._copies.forget(key)
 
     def _write(self, key: Any, value: Any, deleted: bool) -> None:
         if self._part_prefixes and isinstance(key, str) and key.startswith(self._part_prefixes):

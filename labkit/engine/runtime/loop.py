@@ -227,7 +227,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     @cached_property
     def recording_limit(self) -> RecordingLimit:
         """What stops the run if its large values take too much of the trace."""
-        return RecordingLimit(lambda stop: self.push_last(self.now, call, stop))
+        # The number 0 comes before all others, and leaves the ids of messages as they are.
+        return RecordingLimit(lambda stop: heappush(self.heap, (self.now, 0, call, stop)))
 
     def push(self, due: float, callback: Callable[[Any], Any], argument: Any) -> int:
         """Schedule `callback(argument)` for the time `due`. Return the entry's unique number."""

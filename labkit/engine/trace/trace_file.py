@@ -124,6 +124,8 @@ def _parse_line(line: bytes) -> Any:
         return _decode_line(line)
     except msgspec.ValidationError as error:
         raise ValueError(_explain_invalid_event(line, error)) from None
+    except RecursionError:
+        raise ValueError("it is nested too deeply") from None
     except msgspec.DecodeError as error:
         # Unlike msgspec, the standard library's parser accepts NaN and Infinity.
         try:

@@ -1,6 +1,7 @@
 """A step adds what it has changed to the trace, and a run that records too much is stopped."""
 
 import gc
+import inspect
 import json
 import sys
 from collections import OrderedDict, deque
@@ -11,9 +12,15 @@ import pytest
 
 from bench import growth_loads
 from labkit import BudgetExceeded, Cluster, Node, Trace
+from labkit.checkers import Past
 from labkit.engine.data.large import limit
+from labkit.engine.data.large.lazy import Lazy
 from labkit.engine.data.large.patch import Patch
+from labkit.engine.trace.run_hash import run_hash
+from labkit.errors import Unreadable
 from labkit.explore import SystemModel, explore
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing.processes import Child
 
 pytestmark = pytest.mark.usefixtures("slow")
 
@@ -59,7 +66,13 @@ def rewrite_state(node, number):
     node.disk["state"] = (number, None, node._log)
 
 
+def share_table(node, number):
+    node.data.add(f"k{number}", number)
+    node.tables = [node.data]
+
+
 PROGRAMS = {
+    "shared object": ticking(growth_loads.Table, share_table),
     "tuple": ticking(tuple, assign(lambda log, number: (*log, (number, "x")))),
     "frozen": ticking(
         lambda: State(0, ()),
@@ -136,6 +149,60 @@ def test_a_rule_can_copy_the_attributes_of_a_node_that_has_a_timer():
     state = growth_loads.run("raft", 150).trace.at(100).state["n1"]
     assert "election_timer" in state
     assert len({**state}["log"]) == 151
+    with pytest.raises(Unreadable, match="election_timer"):
+        state["election_timer"]
+
+
+def test_a_rule_that_changes_a_written_list_does_not_change_the_later_writes():
+    cluster = Cluster(ticking(list, write_all), size=1)
+    for _ in range(300):
+        cluster.run(1)
+        if cluster.now % 64 < 3:
+            Past.of(cluster.trace).disk["n1"]["log"].reverse()
+    assert cluster.nodes["n1"].disk["log"] == list(range(1, 301))
+
+
+def write_all(node, number):
+    node.data.append(number)
+    node.disk["log"] = node.data
+
+
+@dataclass(frozen=True)
+class Block:
+    number: int
+    parent: object
+
+
+def change_a_third(counters, number):
+    return [count + (index % 3 == number % 3) for index, count in enumerate(counters)]
+
+
+@pytest.mark.parametrize(
+    "program",
+    [
+        ticking(lambda: None, assign(lambda head, number: Block(number, head))),
+        ticking(lambda: list(range(600)), assign(change_a_third)),
+    ],
+)
+def test_a_value_of_which_much_changes_is_recorded_whole(program):
+    cluster = Cluster(program, size=1)
+    cluster.run(250)
+    assert not any(isinstance(event.data, Lazy) for event in cluster.trace)
+    assert run_hash(cluster.trace) != cluster.trace.digest()
+
+
+def test_the_hash_of_a_run_leaves_out_the_order_of_keys_as_its_digest_does():
+    def trace_of(order, value=1):
+        cluster = Cluster(
+            ticking(dict, assign(lambda _, n: dict.fromkeys(order(n), value))), size=1
+        )
+        cluster.run(50)
+        return cluster.trace
+
+    ascending = trace_of(range)
+    descending = trace_of(lambda count: reversed(range(count)))
+    assert ascending.digest() == descending.digest()
+    assert run_hash(ascending) == run_hash(descending) != run_hash(trace_of(range, value=True))
 
 
 def scramble(node, number):
@@ -177,6 +244,21 @@ def test_a_search_stops_with_the_same_error_and_reports_no_violation():
     with pytest.raises(BudgetExceeded, match="the attribute `data` of n1"):
         model = SystemModel(clusters=1)
         explore(ticking(list, scramble), lambda s: s.wait(300), [], model, runs=1, workers=1)
+
+
+@pytest.mark.usefixtures("low_limit")
+def test_the_referee_stops_with_the_same_error(sandbox):
+    source = f"""
+from labkit import Node
+{inspect.getsource(scramble)}
+class Scrambler(Node):
+    def start(self):
+        self.every(1.0, lambda: scramble(self, int(self.now)))
+"""
+    with Child([("answer", source)], ["Scrambler"], sandbox) as child:
+        cluster = builder(child)(size=1)
+        with pytest.raises(BudgetExceeded, match="the attribute `data` of n1"):
+            cluster.run(200)
 
 
 @pytest.mark.usefixtures("low_limit")

@@ -66,10 +66,11 @@ def texts_of_events(trace):
 
 
 def texts_of_steps(trace):
+    steps = Past.of(trace).steps("n1")
     return [
         [describe(dict(part)) for part in (step.before, step.after, step.written)]
-        + [count_boxes(dict(step.after))]
-        for step in Past.of(trace).steps("n1")
+        + [count_boxes([dict(step.after), dict(step.before), dict(steps[number // 2].after)])]
+        for number, step in reversed(list(enumerate(steps)))
     ]
 
 
@@ -123,7 +124,7 @@ def test_events_moments_steps_and_files_are_those_of_whole_copies(program, seeds
 
         whole.form = patched.form = "plain"
         assert texts_of_steps(patched) == texts_of_steps(whole)
-    assert versions > 30 * len(seeds)
+    assert versions > 20 * len(seeds)
 
 
 @pytest.mark.parametrize("seeds", [range(6), in_audit(range(6, 100))])

@@ -74,6 +74,10 @@ def refined(alignment: Alignment, same: Same) -> Alignment:
         if old_start == old_stop or new_start == new_stop:
             regions.append(region)
             continue
+        is_one_item = old_stop - old_start == new_stop - new_start == 1
+        if is_one_item and not same(old[0][old_start], new[0][new_start]):  # as below, but sooner
+            regions.append(region)
+            continue
         inner = align(
             tuple(column[old_start:old_stop] for column in old),
             tuple(column[new_start:new_stop] for column in new),

@@ -12,12 +12,15 @@ from msgspec import UNSET
 
 from labkit.engine.data.definition import MAPPINGS, SCALARS, SEQUENCES, SETS
 from labkit.engine.data.large.alignment import Alignment, Columns, align, refined
+from labkit.engine.data.large.identities import identity_of
 from labkit.engine.data.large.patch import TEXTS, ObjectPatch, Patch, size_of
 from labkit.engine.data.snapshots import Layout, attributes_of, is_constant, is_same, layout_of
 
 # A value of at most this `size_of` is replaced, and not patched, since a patch would save little.
 # A reader then gets the very snapshot, so a record that two attributes share is still one object.
 SMALL_SIZE = 32
+# So is whatever lies deeper. In a chain of blocks, each block would be patched into its successor.
+MAX_DEPTH = 12
 
 
 # The earlier snapshot of a collection, and its alignment with the new one by identity.
@@ -37,12 +40,14 @@ class Differ:
     def __init__(self, known: Mapping[int, Known] = MappingProxyType({})):
         self._known = known
         self.results: dict[int, Any] = {}
+        self._depth = 0
 
     def patch(self, old: Any, new: Any) -> Patch:
         """Return a patch from one version to another. Neither may contain itself."""
         kind: type = type(new)
         patch = None
-        if kind is not type(old):
+        self._depth += 1
+        if kind is not type(old) or self._depth > MAX_DEPTH:
             pass
         elif (kind is list or kind is dict) and len(new) > SMALL_SIZE:  # as below, but sooner
             patch = self._items_patch(old, new, kind)
@@ -51,6 +56,7 @@ class Differ:
                 patch = _text_patch(old, new)
             elif not is_constant(kind) and (layout := layout_of(kind)) is not None:
                 patch = self._object_patch(old, new, layout)
+        self._depth -= 1
         if patch is None:
             return Patch(value=new)
         self.results[id(patch)] = new
@@ -70,7 +76,7 @@ class Differ:
             if self._differ(old_attributes[name], value)
         )
         changes = (items.edit, items.splice, items.remove, items.set, items.before)
-        return ObjectPatch(UNSET, *changes, attributes=attributes)
+        return ObjectPatch(UNSET, *changes, attributes=attributes, identity=identity_of(new))
 
     def _differ(self, old: Any, new: Any) -> bool:
         return old is not new and not is_same(old, new)

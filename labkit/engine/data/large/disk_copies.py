@@ -6,14 +6,17 @@ from contextlib import suppress
 from typing import Any
 
 from labkit.engine.data.large.conversion import ToDisk
-from labkit.engine.data.large.diffing import SMALL_SIZE, Differ
+from labkit.engine.data.large.diffing import Differ
 from labkit.engine.data.large.following import Follower
 from labkit.engine.data.large.patch import applied, size_of
+from labkit.engine.data.large.recording import MAX_CHANGED_SHARE
+from labkit.engine.data.large.versions import with_outer_copies
 
 # A key is considered when it has been rewritten this often, and again whenever that has doubled.
 FIRST_TRY = 128
 # A shorter value is copied whole as quickly.
 MIN_SIZE = 128
+_MIN_WORK = 32  # Even a value of that size is followed through a change of this many items.
 
 
 class DiskCopies:
@@ -21,7 +24,8 @@ class DiskCopies:
 
     def __init__(self) -> None:
         self._write_counts: dict[Any, int] = {}
-        self._followed: dict[Any, tuple[Follower, Any]] = {}  # with the latest copy
+        # Each with the latest copy, but not with the very one that the trace gives to rules.
+        self._followed: dict[Any, tuple[Follower, Any]] = {}
 
     def next_copy(self, key: Any, value: Any) -> Any:
         """Return what `values.copy` would, or None if the caller has to call that."""
@@ -31,14 +35,19 @@ class DiskCopies:
         previous = follower.value
         with suppress(Exception):  # `values.copy` then says what is wrong, and where.
             follower.update(value, {})
-            is_mostly_new = len(follower.renewed) > SMALL_SIZE + len(follower) // 2
-            if follower.has_plain_copies and not is_mostly_new:
+            is_worthwhile = follower.work <= _MIN_WORK + follower.value_count() * MAX_CHANGED_SHARE
+            if follower.has_plain_copies and is_worthwhile:
                 differ = Differ(follower.known)
                 patch = ToDisk(differ).convert(differ.patch(previous, follower.value), stored)
                 stored = stored if patch is None else applied(stored, patch)
                 self._followed[key] = (follower, stored)
-                return stored
+                return with_outer_copies(stored)
         return None
+
+    def forget(self, key: Any) -> None:
+        """Let go of a key that has been deleted."""
+        self._followed.pop(key, None)
+        self._write_counts.pop(key, None)
 
     def note_rewrite(self, key: Any, value: Any, stored: Any) -> None:
         """Note that a key has been given a value again, which was copied whole to `stored`."""
@@ -47,4 +56,4 @@ class DiskCopies:
             follower = Follower(repr(key))
             with suppress(RecursionError):
                 follower.update(value, {})
-                self._followed[key] = (follower, stored)
+                self._followed[key] = (follower, with_outer_copies(stored))

@@ -11,13 +11,15 @@ from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Mapping
 from itertools import compress, count
 from operator import is_, itemgetter
+from types import MemberDescriptorType
 from typing import Any
 
+from labkit.engine.data import records
 from labkit.engine.data.definition import COLLECTIONS, SCALARS
 from labkit.engine.data.large.alignment import Alignment, Columns, align
 from labkit.engine.data.large.blocks import Blocks, Watch
 from labkit.engine.data.large.diffing import SMALL_SIZE, Known, columns_of
-from labkit.engine.data.large.patch import shallow_copy, with_items
+from labkit.engine.data.large.patch import length_of, shallow_copy, with_items
 from labkit.engine.data.snapshots import (
     Copier,
     Copy,
@@ -33,6 +35,7 @@ _MUTABLE_BASES = (list, dict, set, deque, OrderedDict, defaultdict)
 _STANDARD_COLLECTIONS = frozenset({*COLLECTIONS, *_MUTABLE_BASES, Counter, bytearray})
 # In what a table has seen, this takes the place of each stale item. It is no item of any value.
 _STALE = object()
+_WORK_PER_REGION = 2  # Finding one takes about as long as copying this many items.
 
 
 class CannotFollow(RecursionError):
@@ -61,7 +64,7 @@ class _Table:
         return all(map(is_, base.__iter__(live), self.seen[0]))
 
 
-class Entry:
+class _Entry:
     """An object in the followed value.
 
     Attributes:
@@ -75,10 +78,10 @@ class Entry:
     def __init__(self, original: Any):
         self.original = original
         self.snapshot: Any = None
-        self.parents: dict[Entry, int] = {}
+        self.parents: dict[_Entry, int] = {}
         # A long collection has a table. Any other object lists its children, and may be watched.
         self.table: _Table | None = None
-        self.children: list[Entry] = []
+        self.children: list[_Entry] = []
         self.watch: Watch | None = None
 
 
@@ -87,7 +90,7 @@ class Follower(Copier, Snapshot):
 
     Attributes:
         known: How the long collections that the last update has copied differ from before.
-        renewed: The entries that the last update has copied.
+        work: About how many objects and items the last update has copied.
         has_plain_copies: Whether `plain` gives the same for a snapshot as for the value itself.
     """
 
@@ -96,25 +99,25 @@ class Follower(Copier, Snapshot):
     def __init__(self, name: str):
         super().__init__(name, {}, None)
         self.known: dict[int, Known] = {}
-        self.renewed: list[Entry] = []
+        self.work = 0
         self.has_plain_copies = True
-        self._entries: dict[int, Entry] = {}  # by the `id` of the original
-        self._tables: dict[Entry, _Table] = {}
+        self._entries: dict[int, _Entry] = {}  # by the `id` of the original
+        self._tables: dict[_Entry, _Table] = {}
         self._blocks = Blocks()
-        self._top = Entry(None)  # Its only child is the value's entry.
-        self._changed: list[Entry] = []  # what `is_current` has just found
+        self._top = _Entry(None)  # Its only child is the value's entry.
+        self._changed: list[_Entry] = []  # what `is_current` has just found
 
         # These describe the update in progress.
-        self._stale: set[Entry] = set()
+        self._stale: set[_Entry] = set()
         self._stale_ids: set[int] = set()
-        self._parents_of_stale: set[Entry] = set()
-        self._open: set[Entry] = set()
-        self._children: list[Entry] = []  # of the object that is being copied
-        self._lost_links: list[tuple[Entry, Entry]] = []
+        self._parents_of_stale: set[_Entry] = set()
+        self._open: set[_Entry] = set()
+        self._children: list[_Entry] = []  # of the object that is being copied
+        self._lost_links: list[tuple[_Entry, _Entry]] = []
 
-    def __len__(self) -> int:
-        """The number of objects in the value that need a copy."""
-        return len(self._entries)
+    def value_count(self) -> int:
+        """Return about how many objects and items the value has, in the units of `work`."""
+        return len(self._entries) + sum(len(table.seen[0]) for table in self._tables.values())
 
     def is_current(self) -> bool:
         self._changed = self._find_changed()
@@ -122,22 +125,6 @@ class Follower(Copier, Snapshot):
 
     def move_to(self, replacement: Any) -> bool:
         return self._adopt(replacement) and self.is_current()
-
-    def entries_of(self, snapshot_ids: set[int]) -> list[Entry]:
-        """Return the entries whose latest copies have these ids."""
-        entries = [entry for entry in self.renewed if id(entry.snapshot) in snapshot_ids]
-        if len(entries) == len(snapshot_ids):
-            return entries
-        return [entry for entry in self._entries.values() if id(entry.snapshot) in snapshot_ids]
-
-    def is_shared(self, entry: Entry, others: Iterable[Snapshot]) -> bool:
-        """Return whether this value has an object twice, or another value has it too."""
-        key = id(entry.original)
-        if any(key in other.copies for other in others if other is not self):
-            return True
-        while sum(entry.parents.values()) == 1:
-            (entry,) = entry.parents
-        return bool(entry.parents)
 
     def update(self, value: Any, earlier_copies: Mapping[int, Copy]) -> None:
         """Take the next snapshot. If this raises an exception, the follower is of no more use.
@@ -150,7 +137,7 @@ class Follower(Copier, Snapshot):
         changed, self._changed = self._changed, []
         self.earlier_copies = earlier_copies
         self.known = {}
-        self.renewed = []
+        self.work = 0
         self._children = []
         root = self._entries.get(id(value))
         if len(self._entries) == 1 and root and root.table and _base_if_long(value):
@@ -159,7 +146,6 @@ class Follower(Copier, Snapshot):
             self._parents_of_stale = self._stale = set()
             self._renew_table(root, root.table.base)
             self._open = set()
-            self.renewed.append(root)
             self.value = root.snapshot
         else:
             self._mark_stale(changed or self._find_changed())
@@ -182,14 +168,14 @@ class Follower(Copier, Snapshot):
         self._register_table(root)
         return True
 
-    def _find_changed(self) -> list[Entry]:
+    def _find_changed(self) -> list[_Entry]:
         changed = self._blocks.changed() if len(self._entries) > len(self._tables) else []
         for entry, table in self._tables.items():
             if not table.is_current(entry.original):
                 changed.append(entry)
         return changed
 
-    def _mark_stale(self, changed: list[Entry]) -> None:
+    def _mark_stale(self, changed: list[_Entry]) -> None:
         self._stale = set()
         self._parents_of_stale = set()
         pending = list(changed)
@@ -207,7 +193,7 @@ class Follower(Copier, Snapshot):
             kind = type(value)
             if kind not in _MUTABLE_BASES and (is_constant(kind) or is_immutable(value)):
                 return value
-            entry = self._entries[id(value)] = Entry(value)
+            entry = self._entries[id(value)] = _Entry(value)
             if kind not in _STANDARD_COLLECTIONS and _converts_itself(value):
                 self.has_plain_copies = False
             self._renew(entry)
@@ -219,7 +205,7 @@ class Follower(Copier, Snapshot):
         self._children.append(entry)
         return entry.snapshot
 
-    def _renew(self, entry: Entry) -> None:
+    def _renew(self, entry: _Entry) -> None:
         outer_children, outer_views = self._children, self.views
         self._children, self.views = [], []
         self._open.add(entry)
@@ -237,10 +223,10 @@ class Follower(Copier, Snapshot):
                 entry.watch = self._blocks.watch(entry, value, self.views)
 
         self._open.remove(entry)
-        self.renewed.append(entry)
+        self.work += 1
         self._children, self.views = outer_children, outer_views
 
-    def _renew_table(self, entry: Entry, base: Any) -> None:
+    def _renew_table(self, entry: _Entry, base: Any) -> None:
         is_known = entry.table is not None
         if entry.table is None:
             self._relink(entry, [])
@@ -274,7 +260,9 @@ class Follower(Copier, Snapshot):
     def _copied_columns(self, table: _Table, alignment: Alignment) -> Columns:
         live = alignment.new
         replacements = []
+        self.work += len(alignment.reassigned)
         for old_start, old_stop, start, stop in alignment.regions:
+            self.work += _WORK_PER_REGION + stop - start
             for number, column in enumerate(live):
                 replacements.append(
                     (number, old_start, old_stop, self.copy_all(column[start:stop]))
@@ -290,30 +278,30 @@ class Follower(Copier, Snapshot):
             copied[number][start:stop] = items
         return copied
 
-    def _register_table(self, entry: Entry) -> None:
+    def _register_table(self, entry: _Entry) -> None:
         """Offer a long list's copy to other attributes. They would not recognize any other kind."""
         contents = entry.snapshot if type(entry.snapshot) is list else [_STALE]
         self.copies[id(entry.original)] = Copy(entry.original, entry.snapshot, contents)
 
     # --- links between entries. A lost link counts only at the end, since an object may have moved.
 
-    def _link(self, parent: Entry, children: list[Entry]) -> None:
+    def _link(self, parent: _Entry, children: list[_Entry]) -> None:
         for child in children:
             child.parents[parent] = child.parents.get(parent, 0) + 1
 
-    def _relink(self, parent: Entry, children: list[Entry]) -> None:
+    def _relink(self, parent: _Entry, children: list[_Entry]) -> None:
         self._link(parent, children)
         self._lost_links += [(parent, child) for child in parent.children]
         parent.children = children
 
-    def _unlink_items(self, parent: Entry, items: Iterable[Any]) -> int:
+    def _unlink_items(self, parent: _Entry, items: Iterable[Any]) -> int:
         """Unlink those of a table's items that have entries, and return how many they are."""
         entries = (self._entries.get(id(item)) for item in items if type(item) not in SCALARS)
         links = [(parent, child) for child in entries if child is not None]
         self._lost_links += links
         return len(links)
 
-    def _drop_table(self, entry: Entry) -> None:
+    def _drop_table(self, entry: _Entry) -> None:
         if entry.table is not None:
             if entry.table.child_count:
                 for column in entry.table.seen:
@@ -365,13 +353,27 @@ def _converts_itself(value: Any) -> bool:
     """Return whether `plain` calls a value's own methods, which may not work on its snapshot."""
     if isinstance(value, tuple):
         return False
+    if _has_computed_field(type(value)):
+        return True
     return has_plain_items(value) or isinstance(value, str) or hasattr(type(value), "tolist")
+
+
+@records.cached_by_class
+def _has_computed_field(kind: type) -> bool:
+    members = (getattr(kind, name, None) for name in records.field_names(kind) or ())
+    return any(
+        hasattr(member, "__set__") and type(member) is not MemberDescriptorType
+        for member in members
+    )
 
 
 def _collection_like(live: Any, copied: Columns, child_count: int) -> Any:
     if child_count == 0:
         return shallow_copy(live)
     try:
-        return with_items(live, zip(*copied, strict=True) if len(copied) == 2 else copied[0])
+        snapshot = with_items(live, zip(*copied, strict=True) if len(copied) == 2 else copied[0])
     except Exception as error:  # The copy of a key cannot be hashed.
         raise CannotFollow from error
+    if length_of(snapshot) < len(copied[0]):  # Two keys have changed, and become equal.
+        raise CannotFollow
+    return snapshot

@@ -18,6 +18,7 @@ class Lazy(dict[Any, Any]):
     """A dict that rebuilds a `Version` when it is read."""
 
     __slots__ = ()
+    ordinary_class: type = dict  # the class of its copies
 
     def __getitem__(self, name: Any) -> Any:
         value = dict.__getitem__(self, name)
@@ -63,7 +64,9 @@ class Lazy(dict[Any, Any]):
         return repr(self.copy())
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
-        return dict, (self.copy(),)
+        if self.ordinary_class is dict:
+            return dict, (self.copy(),)
+        return self.ordinary_class, (self.copy(),), self.__getstate__()
 
 
 class LazyJson(Lazy, JsonData):
@@ -104,7 +107,8 @@ def unchecked(data: dict[Any, Any], name: Any) -> Any:
 def _lazy_class(kind: type) -> type:
     if issubclass(kind, Lazy):
         return kind
-    return Lazy if kind is dict else type(kind.__name__, (kind, Lazy), {"__slots__": ()})
+    members = {"__slots__": (), "ordinary_class": kind}
+    return Lazy if kind is dict else type(kind.__name__, (kind, Lazy), members)
 
 
 def joined[D: dict[Any, Any]](kind: type[D], *dicts: dict[Any, Any]) -> D:

@@ -20,7 +20,7 @@ class RecordingLimit:
     """Counts what each large value has added to a trace.
 
     Args:
-        defer: Schedules a call for the end of the present instant. An exception in the middle of a
+        defer: Schedules a call for the end of the present step. An exception in the middle of a
             step would look like one of the node's own.
     """
 

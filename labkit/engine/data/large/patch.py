@@ -15,6 +15,7 @@ import msgspec
 from msgspec import UNSET
 
 from labkit.engine.data.definition import MAPPINGS, SCALARS, SEQUENCES, SETS, FrozenDict
+from labkit.engine.data.large.identities import Identity
 from labkit.engine.data.snapshots import (
     attributes_of,
     empty_like,
@@ -56,6 +57,7 @@ class ObjectPatch(Patch):
     """The patch of an object, with the patch of each attribute that has changed."""
 
     attributes: tuple[tuple[str, Patch], ...] = ()
+    identity: Identity | None = None
 
 
 class BadPatch(ValueError):
@@ -70,11 +72,13 @@ class Draft:
     Attributes:
         value: The result so far. Further patches may modify it.
         copied: How many items and attributes it has copied, and so does not share with the start.
+        has_objects: Whether any patch was an `ObjectPatch`.
     """
 
     def __init__(self, value: Any):
         self.value = value
         self.copied = 0
+        self.has_objects = False
         self._copies: dict[int, Any] = {}  # by `id`
 
     def apply(self, patch: Patch) -> None:
@@ -120,6 +124,7 @@ class Draft:
             self._patch_items(result, base, patch)
 
         if type(patch) is ObjectPatch:
+            self.has_objects = True
             old = attributes_of(value, layout)
             new = {name: self._patched(old[name], inner) for name, inner in patch.attributes}
             set_attributes(result, layout, new)
@@ -206,10 +211,43 @@ def _add_pairs(mapping: Any, base: Any, pairs: Iterable[tuple[Any, Any]]) -> Non
         dict.update(mapping, pairs)
 
 
-def applied(value: Any, patch: Patch) -> Any:
-    """Return the next version of a value. It shares all that the patch does not change."""
-    draft = Draft(value)
-    draft.apply(patch)
+class _DraftWithIdentities(Draft):
+    """Uses the objects that already stand for the snapshots inside a value."""
+
+    def __init__(self, value: Any):
+        super().__init__(value)
+        # What it has rebuilt. An object leaves this when a further patch changes it in place.
+        self._rebuilt: dict[Identity, Any] = {}
+        self._identities: dict[int, Identity] = {}  # of those objects, by their `id`
+
+    def publish(self) -> None:
+        """Let the rebuilt objects stand for their snapshots, and change none of them again."""
+        for identity, result in self._rebuilt.items():
+            identity.give_to(result)
+        self._rebuilt.clear()
+        self._identities.clear()
+        self._copies.clear()
+
+    def _patched(self, value: Any, patch: Patch) -> Any:
+        if type(patch) is not ObjectPatch or patch.identity is None or value is self.value:
+            return super()._patched(value, patch)
+        if patch.identity in self._rebuilt:  # The value has this object twice.
+            self.publish()
+        result = patch.identity.holder()
+        if result is None:
+            if id(value) in self._identities:
+                del self._rebuilt[self._identities.pop(id(value))]
+            result = self._rebuilt[patch.identity] = super()._patched(value, patch)
+            self._identities[id(result)] = patch.identity
+        return result
+
+
+def applied(value: Any, *patches: Patch) -> Any:
+    """Return a later version of a value. It shares all that the patches do not change."""
+    draft = _DraftWithIdentities(value)
+    for patch in patches:
+        draft.apply(patch)
+    draft.publish()
     return draft.value
 
 

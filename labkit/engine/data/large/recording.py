@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import msgspec
@@ -10,26 +10,29 @@ from msgspec import UNSET
 
 from labkit.engine.data.large.conversion import ToJson
 from labkit.engine.data.large.diffing import Differ, diff
-from labkit.engine.data.large.following import Entry, Follower
+from labkit.engine.data.large.following import Follower
 from labkit.engine.data.large.patch import CHARACTERS_PER_VALUE, ObjectPatch, Patch, length_of
-from labkit.engine.data.large.versions import Series
-from labkit.engine.data.snapshots import Snapshot, compares_identity, earlier_copies_in, is_same
+from labkit.engine.data.large.versions import Series, Version
+from labkit.engine.data.snapshots import Snapshot, earlier_copies_in, is_same
 from labkit.engine.data.values import plain_or_class_name
 
 # A patch takes longer to make and to read than a short value. So a value is recorded whole while it
-# has fewer bytes than this as MessagePack, and then until its versions have used up the budget.
+# has fewer bytes than this as JSON, and then until its versions have used up the budget.
 LARGE_BYTES = 512
 BUDGET_BYTES = 100_000
 _BYTES_PER_COPIED_VALUE = 8
-# What a version takes beside the values in its patch, as a number of values.
-_VERSION_OVERHEAD = 16
+# A patch of more than this share of a value takes much longer to make than the whole, and saves
+# little. One of `_MIN_PATCH_SIZE` values is always made.
+MAX_CHANGED_SHARE = 1 / 8
+_MIN_PATCH_SIZE = 100
+# A list or a dict takes as much memory as this many further values.
+_COLLECTION_OVERHEAD = 4
 # Following a value has paid off once it has given this many patches.
 _WORTHWHILE_PATCHES = 8
 
 # Gets the name of a large value, and how many values its latest version adds to the trace.
 Count = Callable[[str, int], None]
 
-_encode = msgspec.msgpack.Encoder().encode
 _encode_json = msgspec.json.Encoder().encode
 
 
@@ -49,25 +52,22 @@ class Gauge:
             shown: Its JSON data.
             copied_count: The values in its snapshot, which may have parts that are not shown.
         """
-        try:
-            size = len(_encode(shown))
-        except UnicodeEncodeError:  # a lone surrogate
-            size = len(repr(shown))
-        size = max(size, copied_count * _BYTES_PER_COPIED_VALUE)
+        text = _as_text(shown)
+        size = max(len(text), copied_count * _BYTES_PER_COPIED_VALUE)
         if size < LARGE_BYTES:
             return False
+        self.count(name, max(_values_in_text(text), copied_count))
         spent = self._spent[name] = self._spent.get(name, 0) + size
-        if spent < BUDGET_BYTES:
-            return False
-        self.count(name, max(recorded_size(shown), copied_count))
-        return spent >= self._next_tries.get(name, 0)
+        is_first = spent == size  # It may never change again.
+        return spent >= max(BUDGET_BYTES, self._next_tries.get(name, 0)) and not is_first
 
     def give_up(self, name: str, patch_count: int) -> None:
         """Note that patches have ended. Each time that they were of no use, wait twice as long."""
         if patch_count < _WORTHWHILE_PATCHES:
             self._next_tries[name] = 2 * self._spent[name]
         else:
-            self._spent[name] = self._next_tries[name] = 0
+            self._spent[name] = 1  # The value is known to change.
+            self._next_tries[name] = 0
 
 
 class LargeValue:
@@ -78,16 +78,15 @@ class LargeValue:
         patch_count: How many versions are patches.
     """
 
-    def __init__(self, snapshot: Any, picture: Mapping[str, Any], count: Callable[[int], None]):
+    def __init__(self, snapshot: Any, picture: dict[str, Any], count: Callable[[int], None]):
         self.snapshot = snapshot
         self.patch_count = 0
         self._count = count
         self._shown = {name: Series(shown) for name, shown in picture.items()}
-        self._begin_own_series()
-
-    def _begin_own_series(self) -> None:
-        self._own = Series(self.snapshot)
+        self._own = Series(snapshot)
         self._previous = self._own.latest  # Readers get the snapshot itself, and might change it.
+        # If the value grows, this only makes it be recorded whole, and measured, once in a while.
+        self._max_patch_size = max(_MIN_PATCH_SIZE, recorded_size(picture) * MAX_CHANGED_SHARE)
 
     def picture(self) -> dict[str, Any]:
         """Return the latest JSON data, by name."""
@@ -103,26 +102,28 @@ class LargeValue:
             shown_patch = ToJson(differ).convert(patch, self._shown[name].latest) or Patch()
         except RecursionError:
             return False
-        exact[key] = self._add(stored, patch, {name: shown_patch}, data)
+        if not self._add_shown({name: shown_patch}, data):
+            return False
+        exact[key] = self._add_own(stored, patch)
         return True
 
-    def _add(
-        self, snapshot: Any, patch: Patch | None, shown: dict[str, Patch], data: dict[str, Any]
-    ) -> Any:
-        """Add the patches, put the JSON into `data`, and return the own version."""
-        for name, shown_patch in shown.items():
-            if shown_patch.value is UNSET:
-                data[name] = self._shown[name].add(shown_patch)
+    def _add_shown(self, patches: dict[str, Patch], data: dict[str, Any]) -> bool:
+        """Put the next versions of the JSON into `data`, unless their patches are too large."""
+        size = recorded_size(patches)
+        if size > self._max_patch_size:
+            return False
+        self._count(size)
+        for name, patch in patches.items():
+            if patch.value is UNSET:
+                data[name] = self._shown[name].add(patch)
             else:
-                data[name] = shown_patch.value
-                self._shown[name] = Series(shown_patch.value)
-            self._count(recorded_size(shown_patch))
-        if patch is None:
-            return None
-        if (
-            type(patch) is ObjectPatch or patch.edit or not shown
-        ):  # It may change what is not shown.
-            self._count(_item_count(patch))
+                data[name] = patch.value
+                self._shown[name] = Series(patch.value)
+        return True
+
+    def _add_own(self, snapshot: Any, patch: Patch) -> Version:
+        if type(patch) is ObjectPatch or patch.edit or not self._shown:
+            self._count(_item_count(patch))  # It may change what is not shown.
         self.patch_count += 1
         self.snapshot = self._previous = snapshot
         return self._own.add(patch)
@@ -146,7 +147,7 @@ class LargeAttribute(LargeValue):
         self,
         name: str,
         value: Any,
-        picture: Mapping[str, Any],
+        picture: dict[str, Any],
         snapshots: Iterable[Snapshot],
         count: Callable[[int], None],
     ):
@@ -154,8 +155,6 @@ class LargeAttribute(LargeValue):
         self.follower.update(value, earlier_copies_in(snapshots))
         super().__init__(self.follower.value, picture, count)
         self._name = name
-        # The objects that equal only themselves, and that readers get as other objects.
-        self._rebuilt: set[Entry] = set()
 
     def is_shown_whole(self) -> bool:
         """Return whether the picture has the attribute's own name, and not only its fields'."""
@@ -191,36 +190,20 @@ class LargeAttribute(LargeValue):
         except Exception:  # It contains itself, or one of the program's methods has raised.
             return False
 
-        if self._shown.keys() != shown_values.keys():
-            for name in [name for name in self._shown if name not in shown_values]:
-                del self._shown[name]
-                data[name] = None
-        version = self._add(follower.value, patch, shown_patches, data)
+        hidden_names = [name for name in self._shown if name not in shown_values]
+        shown_data = dict.fromkeys(hidden_names)
+        if not self._add_shown(shown_patches, shown_data):
+            return False
+        data |= shown_data
+        for name in hidden_names:
+            del self._shown[name]
         if patch is not None:
-            exact[self._name] = version
-            if len(follower) > 1 or type(patch) is ObjectPatch:
-                self._note_rebuilt(differ)
+            exact[self._name] = self._add_own(follower.value, patch)
         return True
 
     def repeat_picture(self, data: dict[str, Any]) -> None:
         """Put the JSON data into an event although it has not changed."""
         data[self._name] = self._shown[self._name].add(Patch())
-
-    def keep_identities(self, snapshots: Iterable[Snapshot], exact: dict[str, Any]) -> None:
-        """Record the own value whole if two references to an object would become unequal."""
-        if not self._rebuilt:
-            return
-        self._rebuilt = {entry for entry in self._rebuilt if entry.parents}
-        if any(self.follower.is_shared(entry, snapshots) for entry in self._rebuilt):
-            self.snapshot = exact[self._name] = self.follower.value
-            self._count(sum(length_of(entry.snapshot) for entry in self.follower.renewed))
-            self._begin_own_series()
-            self._rebuilt.clear()
-
-    def _note_rebuilt(self, differ: Differ) -> None:
-        ids = {id(result) for result in differ.results.values() if compares_identity(type(result))}
-        if ids:
-            self._rebuilt.update(self.follower.entries_of(ids))
 
     def _shown_patches(
         self, shown_values: dict[str, Any], patch: Patch | None, differ: Differ
@@ -245,12 +228,19 @@ class LargeAttribute(LargeValue):
 
 def recorded_size(shown: Any) -> int:
     """Return about how many values some JSON data or its patch adds to a trace, keys included."""
+    return _values_in_text(_as_text(shown))
+
+
+def _as_text(shown: Any) -> bytes:
     try:
-        text = _encode_json(shown)
+        return _encode_json(shown)
     except UnicodeEncodeError:  # a lone surrogate
-        text = ascii(shown).encode()
-    separator_count = text.count(b",") + text.count(b":")
-    return _VERSION_OVERHEAD + separator_count + len(text) // CHARACTERS_PER_VALUE
+        return ascii(shown).encode()
+
+
+def _values_in_text(text: bytes) -> int:
+    item_count = text.count(b",") + text.count(b":") + len(text) // CHARACTERS_PER_VALUE
+    return item_count + (text.count(b"[") + text.count(b"{")) * _COLLECTION_OVERHEAD
 
 
 def _item_count(patch: Patch) -> int:

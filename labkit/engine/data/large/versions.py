@@ -30,7 +30,7 @@ class Series:
     """
 
     def __init__(self, value: Any):
-        value = _with_outer_copies(value)
+        value = with_outer_copies(value)
         self.patches = [Patch(value=value)]
         self._draft = Draft(value)
         self._drafted_index = 0
@@ -64,9 +64,13 @@ class Series:
             self._draft.apply(self.patches[self._drafted_index])
             patch_count = self._drafted_index - self._keyframe_indices[-1]
             if self._draft.copied <= patch_count * _KEYFRAME_VALUES_PER_PATCH:
-                self._keyframes.append(self._draft.value)
+                keyframe = self._draft.value
+                if self._draft.has_objects:  # The draft knows nothing of their identities.
+                    patches = self.patches[self._keyframe_indices[-1] + 1 : self._drafted_index + 1]
+                    keyframe = applied(self._keyframes[-1], *patches)
+                self._keyframes.append(keyframe)
                 self._keyframe_indices.append(self._drafted_index)
-                self._draft = Draft(self._draft.value)
+                self._draft = Draft(keyframe)
 
     def rebuild(self, index: int) -> Any:
         """Return a version from which others are made. So it must not be changed."""
@@ -87,10 +91,7 @@ class Series:
         # Each stop halves the distance. So reading backwards applies each patch only a few times.
         while start < index:
             stop = index - (index - start) // 2
-            draft = Draft(value)
-            for patch in self.patches[start + 1 : stop + 1]:
-                draft.apply(patch)
-            start, value = stop, draft.value
+            start, value = stop, applied(value, *self.patches[start + 1 : stop + 1])
             rebuilt.append((start, value))
         if not rebuilt:
             rebuilt.append((start, value))
@@ -99,10 +100,20 @@ class Series:
     def lend(self, index: int) -> Any:
         """Return a version for a reader, who can change its outer collections without harm."""
         lent = self._lent_values
-        value = lent.pop(index) if index in lent else _with_outer_copies(self.rebuild(index))
+        value = lent.pop(index) if index in lent else self._readers_copy(index)
         lent[index] = value
         if len(lent) > _MAX_LENT_VALUES:
             del lent[next(iter(lent))]
+        return value
+
+    def _readers_copy(self, index: int) -> Any:
+        patch = self.patches[index]
+        identity = patch.identity if type(patch) is ObjectPatch else None
+        value = None if identity is None else identity.holder()
+        if value is None:
+            value = with_outer_copies(self.rebuild(index))
+            if identity is not None:
+                identity.give_to(value)
         return value
 
     def is_equal(self, index: int, other: Series, other_index: int) -> bool:
@@ -138,7 +149,7 @@ class Version:
         return self.series.rebuild(self.number)
 
 
-def _with_outer_copies(value: Any) -> Any:
+def with_outer_copies(value: Any) -> Any:
     """Copy a collection. Of a record or another object, copy the collections that it holds too."""
     kind: type = type(value)
     layout = None if kind in COLLECTIONS or kind is str else layout_of(kind)
