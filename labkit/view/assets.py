@@ -7,6 +7,9 @@ import zlib
 from functools import cache
 from importlib.resources import files
 
+# The best compression saves a tenth of the bytes, and takes several times as long.
+_MAX_BEST_COMPRESSED_CHARACTERS = 1_000_000
+
 
 def script(name: str) -> str:
     """Return a bundled ES module, such as "widget.js"."""
@@ -40,7 +43,9 @@ def why_style() -> str:
 
 def pack(text: str) -> str:
     """Deflate a text and encode it in base64. The frontend's `unpack.js` reverses this."""
-    return base64.b64encode(zlib.compress(text.encode(), level=9)).decode()
+    is_short = len(text) <= _MAX_BEST_COMPRESSED_CHARACTERS
+    level = zlib.Z_BEST_COMPRESSION if is_short else zlib.Z_DEFAULT_COMPRESSION
+    return base64.b64encode(zlib.compress(text.encode(), level)).decode()
 
 
 @cache

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterator
 from typing import Any
 
+from labkit.view.encoding import encoded
+
 MAX_SAFE_INTEGER = 2**53 - 1
-_LONG_INTEGER = re.compile(r"[\[ -]\d{16,}[,\]}]")
+_LONG_INTEGER = re.compile(rb"[\[:, -]\d{16,}[,\]}]")
 
 
 def with_big_integers(data: dict[str, Any]) -> dict[str, Any]:
@@ -21,7 +22,7 @@ def with_big_integers(data: dict[str, Any]) -> dict[str, Any]:
         [[['ids', 1], '1152921504606846976']]
     """
     # Few runs have any, and searching the text is much faster than visiting each value.
-    if not _LONG_INTEGER.search(json.dumps(data, default=str)):
+    if not _LONG_INTEGER.search(encoded(data)):
         return data
     return data | {"big_integers": list(_find(data, []))}
 

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit.engine.data.given_names import WithWrittenName, written_name
+from labkit.engine.data.large.lazy import Lazy, held_items
 from labkit.engine.data.values import plain
 
 
@@ -18,9 +19,12 @@ def inner(name: str, part: str | None) -> str:
     return name.removeprefix(f"{part}.") if part else name
 
 
-def inner_state(state: Mapping[str, Any], part: str | None) -> Mapping[str, Any]:
-    """Return public attributes without the part's prefix."""
-    return {inner(name, part): value for name, value in state.items()} if part else state
+def inner_state(state: dict[str, Any], part: str | None) -> dict[str, Any]:
+    """Return public attributes without the part's prefix. This rebuilds no large value."""
+    if not part:
+        return state
+    values = {inner(name, part): value for name, value in held_items(state)}
+    return Lazy(values) if isinstance(state, Lazy) else values
 
 
 def inner_message(message: Any, part: str | None) -> Any:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labkit.engine.data.kinds import STEP_BEGINNING_KINDS, EventKind
+from labkit.engine.data.large.lazy import joined
 from labkit.engine.trace.descriptions import count_of, id_list, partition_text
 from labkit.engine.trace.state import STATE_CHANGING_KINDS, ClusterState, Event
 from labkit.engine.trace.trace import COLUMNS
@@ -214,7 +215,7 @@ def _node_in(
     if joins_later or id in state.removed:
         return None
     drawn = document.get("drawn", {}).get(id, {})
-    attributes = dict(inner_state(state.shown.get(id, {}), drawn.get("part")))
+    attributes = joined(dict, inner_state(state.shown.get(id, {}), drawn.get("part")))
     return SceneNode(
         id,
         up=id in state.state,

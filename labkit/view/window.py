@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
+from operator import itemgetter
 from typing import Any
 
 from labkit.engine.data.kinds import FAULT_KINDS, PAUSED_AFTER, SETTING_KINDS, EventKind
-from labkit.engine.trace.trace import COLUMNS, Trace
+from labkit.engine.data.large.lazy import LazyJson, held_items
+from labkit.engine.trace.trace import COLUMNS, WIDTH, Trace, as_shown
+from labkit.view.director.drawing_rows import without_first_events
 
 # These faults add up, so all are kept. Of the others the latest suffices, or the disk shows them.
 _CUMULATIVE_KINDS = (FAULT_KINDS - {*SETTING_KINDS, *PAUSED_AFTER, "partition", "damage"}) | {
@@ -14,47 +18,73 @@ _CUMULATIVE_KINDS = (FAULT_KINDS - {*SETTING_KINDS, *PAUSED_AFTER, "partition", 
 
 
 def last(trace: Trace, events: int) -> dict[str, Any]:
-    """Return the document of a run, cut down to its last `events` events.
-
-    Of the earlier events it keeps those that are still in effect, such as the last start of each
-    node, its state, the messages in flight and the partition. If any are missing, the document's
-    "left_out" says how many, and until when.
-    """
-    start = len(trace) - events
-    if start <= 0:
+    """Return the document of a run, `cut` down to its last `events` events."""
+    if len(trace) <= events:
         return trace.document()
 
-    earlier_events = _events_in_effect(trace.columns(0, start))
-    recent_columns = trace.columns(start)
-    columns = {
-        name: [event[name] for event in earlier_events] + recent_columns[name] for name in COLUMNS
-    }
-    trace.add_optional_columns(columns)
-    omitted_count = start - len(earlier_events)
-    marks = [
-        mark | {"seq": mark["seq"] - omitted_count} for mark in trace.marks if mark["seq"] >= start
-    ]
-    return trace.header() | {
-        "events": columns,
-        "marks": marks,
-        "left_out": {"events": omitted_count, "until": recent_columns["time"][0]},
-    }
+    # Only the events that remain are converted to JSON data.
+    columns: dict[str, list[Any]] = {name: [] for name in COLUMNS}
+    for _, values in trace.raw(exact=True):
+        for offset, name in enumerate(COLUMNS):
+            columns[name] += values[offset::WIDTH]
+    document = cut(trace.header() | {"events": columns}, len(trace) - events)
+    document["events"]["data"] = list(map(as_shown, document["events"]["data"]))
+    trace.add_optional_columns(document["events"])
+    return document
 
 
-def _events_in_effect(columns: dict[str, list[Any]]) -> list[dict[str, Any]]:
-    """Return the events that determine the state after the last one, in order."""
-    values = _merged_values(columns)
-    events = []
-    for seq in _seqs_in_effect(columns):
-        event = {name: columns[name][seq] for name in COLUMNS}
-        if event["kind"] in ("state", "disk"):
-            # The event stands for all earlier ones of its kind. None means "deleted".
-            merged_values = values[event["kind"], event["node"]]
-            event["data"] = {
-                name: value for name, value in merged_values.items() if value is not None
-            }
-        events.append(event)
-    return events
+def cut(document: dict[str, Any], start: int) -> dict[str, Any]:
+    """Return a run's document from the event `start` on, with its story if it has one.
+
+    Of the earlier events it keeps those that are still in effect, such as the last start of each
+    node, its state, the messages in flight and the partition. The document's "left_out" says how
+    many are missing, and until when.
+    """
+    columns = document["events"]
+    earlier_columns = {name: columns[name][:start] for name in ("kind", "node", "id", "data")}
+    seqs = _seqs_in_effect(earlier_columns)
+    events = {
+        name: [column[seq] for seq in seqs] + column[start:] for name, column in columns.items()
+    }
+    values = _merged_values(earlier_columns)
+    for index, seq in enumerate(seqs):
+        owner = columns["kind"][seq], columns["node"][seq]
+        if owner in values:  # The event stands for all earlier ones of its kind.
+            pairs = values[owner].items()
+            # None means "deleted".
+            events["data"][index] = LazyJson(pair for pair in pairs if pair[1] is not None)
+
+    offset = start - len(seqs)
+    marks = [mark for mark in document.get("marks") or [] if mark["seq"] >= start]
+    earlier_offset = document.get("left_out", {}).get("events", 0)
+    result = document | {
+        "events": events,
+        "marks": [mark | {"seq": mark["seq"] - offset} for mark in marks],
+        "left_out": {"events": earlier_offset + offset, "until": columns["time"][start]},
+    }
+    if "story" in document:
+        result["story"] = story_after(document["story"], offset, columns["time"][start])
+    return result
+
+
+def story_after(story: dict[str, Any], offset: int, time: float) -> dict[str, Any]:
+    """Fit a story to a run that lacks `offset` events before a virtual time."""
+    captions = [dict(caption) for caption in story["captions"] if caption["to"] > time]
+    for caption in captions:
+        if "seq" in caption:
+            caption["seq"] = max(0, caption["seq"] - offset)
+    drawings = without_first_events(story["drawings"], offset)
+    # A recording hurries between its captions, where a name would only flash.
+    window = story | {"captions": captions, "drawings": drawings, "names": []}
+    for key in story.keys() & {"watched", "arrows"}:
+        window[key] = {node: _rows_after(rows, offset) for node, rows in story[key].items()}
+    return window
+
+
+def _rows_after(rows: list[list[Any]], offset: int) -> list[list[Any]]:
+    """Renumber a node's rows, and drop those that are replaced before the event `offset`."""
+    first = max(0, bisect_left(rows, offset, key=itemgetter(0)) - 1)
+    return [[max(0, seq - offset), *content] for seq, *content in rows[first:]]
 
 
 def _seqs_in_effect(columns: dict[str, list[Any]]) -> list[int]:
@@ -103,14 +133,17 @@ def _record_node_event(
 
 
 def _merged_values(columns: dict[str, list[Any]]) -> dict[tuple[str, str], dict[str, Any]]:
-    """Return each node's final attributes and disk, under ("state", node) and ("disk", node)."""
+    """Return each node's final attributes and disk, under ("state", node) and ("disk", node).
+
+    A large value is left as its `Version`.
+    """
     values: dict[tuple[str, str], dict[str, Any]] = {}
     kind: EventKind
     for kind, node, data in zip(columns["kind"], columns["node"], columns["data"], strict=True):
         if kind in ("state", "disk"):
-            values.setdefault((kind, node), {}).update(data)
+            values.setdefault((kind, node), {}).update(held_items(data))
         elif kind == "start":
             values.pop(("state", node), None)
         elif kind == "damage" and ("disk", node) in values:
-            values["disk", node].update(data["disk"])
+            values["disk", node].update(held_items(data["disk"]))
     return values

@@ -22,6 +22,7 @@ from labkit.view.director import (
     short,
     spellings,
 )
+from labkit.view.director.differences import changed_keys
 
 # In a transfer between banks, the node with this id is the coordinator, whatever its attributes.
 COORDINATOR = "coordinator"
@@ -160,9 +161,10 @@ class TwoPhaseCommitNarrator(Narrator):
         before, after = self.change(step, "decision") or ({}, {})
         if not isinstance(after, Mapping):
             return None
-        for transaction, decision in after.items():
-            if not isinstance(before, Mapping) or before.get(transaction) != decision:
-                return str(transaction), decision
+        written, _ = changed_keys(before if isinstance(before, Mapping) else {}, after)
+        for transaction in written:
+            if not isinstance(before, Mapping) or before.get(transaction) != after[transaction]:
+                return str(transaction), after[transaction]
         return None
 
     def _count_vote(self, step: NarratedStep) -> None:

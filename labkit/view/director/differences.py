@@ -1,13 +1,58 @@
-"""Compares values as plain data, and writes different ones so that they look different."""
+"""Compares values as plain data, and writes different ones so that they look different.
+
+This happens in every step, and a value may be large. So Python code runs only for the items that
+differ. Two versions of a large value share the others, which `map` and `compress` skip in C.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, combinations, compress, count, filterfalse, islice, repeat
+from operator import eq, is_not, ne
 from typing import Any
 
+from labkit.view.encoding import encoded
+
+# A collection or a text with more items than this is not visited item by item. On either side of a
+# difference, this many of them are more than any excerpt shows.
+_MAX_VISITED_ITEMS = 40
+_ABSENT = object()
 # Pages collapse such spaces, or a reader overlooks them.
 _HIDDEN_SPACE = re.compile(r"^ | $|(?<= ) | (?= )")
+
+
+class Numbered(Mapping[int, Any]):
+    """Reads a list like `dict(enumerate(entries, first))`, without a copy."""
+
+    def __init__(self, entries: list[Any], first: int):
+        self.entries = entries
+        self.first = first
+
+    def __getitem__(self, index: int) -> Any:
+        if index not in self:
+            raise KeyError(index)
+        return self.entries[index - self.first]
+
+    def __contains__(self, index: object) -> bool:
+        return isinstance(index, int) and 0 <= index - self.first < len(self.entries)
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(range(self.first, self.first + len(self.entries)))
+
+    def __reversed__(self) -> Iterator[int]:
+        return reversed(range(self.first, self.first + len(self.entries)))
+
+    def __len__(self) -> int:
+        return len(self.entries)
+
+    def __eq__(self, other: object) -> bool:
+        if type(other) is Numbered and self.first == other.first:
+            return self.entries is other.entries or self.entries == other.entries
+        return super().__eq__(other)
+
+    def values(self) -> list[Any]:  # type: ignore[override]
+        return self.entries
 
 
 def is_same(first: Any, second: Any) -> bool:
@@ -16,11 +61,48 @@ def is_same(first: Any, second: Any) -> bool:
         return True
     if first != second:
         return False
+    if not isinstance(first, list | dict):
+        return isinstance(first, bool) == isinstance(second, bool)
+    if len(first) > _MAX_VISITED_ITEMS and _has_same_json(first, second):
+        return True
     if isinstance(first, dict):
         return all(item is second[key] or is_same(item, second[key]) for key, item in first.items())
-    if isinstance(first, list):
-        return all(map(is_same, first, second))
-    return isinstance(first, bool) == isinstance(second, bool)
+    return all(map(is_same, first, second))
+
+
+def _has_same_json(first: Any, second: Any) -> bool:
+    return encoded(first, sort_keys=True) == encoded(second, sort_keys=True)
+
+
+def changed_keys(old: Mapping[Any, Any], new: Mapping[Any, Any]) -> tuple[list[Any], set[Any]]:
+    """Return the keys whose values are new or not the same, in order, and the keys that are gone.
+
+    Example:
+        >>> changed_keys({"a": 1, "b": 1, "c": 1}, {"a": 1, "b": True, "d": 1})
+        (['b', 'd'], {'c'})
+    """
+    if type(old) is Numbered and type(new) is Numbered:
+        if old.entries is new.entries and old.first == new.first:
+            return [], set()
+        shift = new.first - old.first
+        padded = chain(repeat(_ABSENT, -shift), old.entries, repeat(_ABSENT))
+        old_items = list(islice(padded, max(0, shift), max(0, shift) + len(new)))
+    elif old is new:
+        return [], set()
+    else:
+        old_items = list(map(old.get, new, repeat(_ABSENT)))
+
+    is_replaced = list(map(is_not, old_items, new.values()))
+    keys = list(compress(new, is_replaced))
+    before = list(compress(old_items, is_replaced))
+    after = list(compress(new.values(), is_replaced))
+    # In a queue that loses its head, every item is replaced, but few by an equal one.
+    equal_items = compress(zip(keys, before, after, strict=True), map(eq, before, after))
+    same_keys = {key for key, old_item, item in equal_items if is_same(old_item, item)}
+
+    has_lost_keys = len(old) + before.count(_ABSENT) > len(new)
+    removed_keys = set(old).difference(new) if has_lost_keys else set()
+    return list(filterfalse(same_keys.__contains__, keys)), removed_keys
 
 
 def told_apart(values: Sequence[Any], texts: Sequence[str], length: int) -> list[str]:
@@ -38,6 +120,7 @@ def told_apart(values: Sequence[Any], texts: Sequence[str], length: int) -> list
         namesakes = [values[position] for position in positions]
         if all(is_same(namesakes[0], other) for other in namesakes):
             continue
+        namesakes = _near_differences(namesakes)
         are_records = all(isinstance(value, dict) for value in namesakes)
         details = _differing_fields(namesakes) if are_records else list(map(_exact, namesakes))
         for position, detail in zip(positions, details, strict=True):
@@ -46,13 +129,48 @@ def told_apart(values: Sequence[Any], texts: Sequence[str], length: int) -> list
     return distinct_texts
 
 
+def _near_differences(values: list[Any]) -> list[Any]:
+    """Cut large values down to the surroundings of the places at which they first differ."""
+    if all(isinstance(value, dict) for value in values):
+        names = _differing_names(values)
+        shared_names = filterfalse(names.__contains__, values[0])
+        shared = {name: values[0][name] for name in islice(shared_names, _MAX_VISITED_ITEMS)}
+        records = [dict(shared) for _ in values]
+        for name in names:
+            holders = [index for index, value in enumerate(values) if name in value]
+            items = _near_differences([values[index][name] for index in holders])
+            for index, item in zip(holders, items, strict=True):
+                records[index][name] = item
+        return records
+
+    are_lists = all(isinstance(value, list) for value in values)
+    if not (are_lists or all(isinstance(value, str) for value in values)):
+        return values
+    if max(map(len, values)) <= _MAX_VISITED_ITEMS:
+        return values
+    pairs = [pair for pair in combinations(values, 2) if not is_same(*pair)]
+    places = {_first_difference(*pair) for pair in pairs} or {0}
+    nearby = range(-_MAX_VISITED_ITEMS, _MAX_VISITED_ITEMS)
+    indices = sorted({place + offset for place in places for offset in nearby})
+    parts = [[value[index] for index in indices if 0 <= index < len(value)] for value in values]
+    return parts if are_lists else list(map("".join, parts))
+
+
+def _first_difference(first: Sequence[Any], second: Sequence[Any]) -> int:
+    """Like `common_prefix_length`, but True differs from 1."""
+    length = common_prefix_length(first, second)
+    if is_same(first[:length], second[:length]):
+        return length
+    return list(map(is_same, first, second)).index(False)
+
+
+def _differing_names(records: list[dict[str, Any]]) -> set[str]:
+    return set().union(*(keys for other in records[1:] for keys in changed_keys(records[0], other)))
+
+
 def _differing_fields(records: list[dict[str, Any]]) -> list[str]:
-    shared_names = {
-        name
-        for name, item in records[0].items()
-        if all(name in other and is_same(item, other[name]) for other in records)
-    }
-    return [_fields(record, record.keys() - shared_names) for record in records]
+    names = _differing_names(records)
+    return [_fields(record, record.keys() & names) for record in records]
 
 
 def excerpt(text: str, others: Sequence[str], context: int) -> str:
@@ -76,10 +194,9 @@ def excerpt(text: str, others: Sequence[str], context: int) -> str:
 def common_prefix_length(first: Sequence[Any], second: Sequence[Any]) -> int:
     """Return the index at which two sequences first differ, or else the shorter one's length."""
     length = min(len(first), len(second))
-    for index in range(length):
-        if first[index] != second[index]:
-            return index
-    return length
+    if first[:length] == second[:length]:  # This is the usual case, and the fastest comparison.
+        return length
+    return next(compress(count(), map(ne, first, second)), length)
 
 
 def _exact(value: Any) -> str:
