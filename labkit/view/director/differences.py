@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import chain, combinations, compress, count, filterfalse, islice, repeat
-from operator import eq, is_not, ne
+from itertools import combinations, compress, filterfalse, islice, repeat
+from operator import eq, is_not
 from typing import Any
 
 from labkit.view.encoding import encoded
@@ -27,29 +27,37 @@ class Numbered(Mapping[int, Any]):
 
     def __init__(self, entries: list[Any], first: int):
         self.entries = entries
-        self.first = first
+        self.indices = range(first, first + len(entries))
+
+    def is_view_of(self, other: object) -> bool:
+        """Return whether another mapping reads the very same list in the same way."""
+        return (
+            type(other) is Numbered
+            and self.entries is other.entries
+            and self.indices == other.indices
+        )
 
     def __getitem__(self, index: int) -> Any:
         if index not in self:
             raise KeyError(index)
-        return self.entries[index - self.first]
+        return self.entries[index - self.indices.start]
 
     def __contains__(self, index: object) -> bool:
-        return isinstance(index, int) and 0 <= index - self.first < len(self.entries)
+        return isinstance(index, int) and index in self.indices
 
     def __iter__(self) -> Iterator[int]:
-        return iter(range(self.first, self.first + len(self.entries)))
+        return iter(self.indices)
 
     def __reversed__(self) -> Iterator[int]:
-        return reversed(range(self.first, self.first + len(self.entries)))
+        return reversed(self.indices)
 
     def __len__(self) -> int:
         return len(self.entries)
 
     def __eq__(self, other: object) -> bool:
-        if type(other) is Numbered and self.first == other.first:
+        if type(other) is Numbered and self.indices == other.indices:
             return self.entries is other.entries or self.entries == other.entries
-        return super().__eq__(other)
+        return type(other) is not Numbered and super().__eq__(other)
 
     def values(self) -> list[Any]:  # type: ignore[override]
         return self.entries
@@ -70,6 +78,20 @@ def is_same(first: Any, second: Any) -> bool:
     return all(map(is_same, first, second))
 
 
+def _items_at(mapping: Mapping[Any, Any], keys: Sequence[Any]) -> list[Any]:
+    """Return the value of each key, or `_ABSENT`. Keys in the same order need no look-up."""
+    if type(mapping) is Numbered and type(keys) is range:
+        shift = keys.start - mapping.indices.start
+        items = [_ABSENT] * -shift + mapping.entries[max(0, shift) :]
+    elif list(mapping) == keys[: len(mapping)]:
+        items = list(mapping.values())
+    else:
+        return list(map(mapping.get, keys, repeat(_ABSENT)))
+    del items[len(keys) :]
+    items += [_ABSENT] * (len(keys) - len(items))
+    return items
+
+
 def _has_same_json(first: Any, second: Any) -> bool:
     return encoded(first, sort_keys=True) == encoded(second, sort_keys=True)
 
@@ -81,21 +103,18 @@ def changed_keys(old: Mapping[Any, Any], new: Mapping[Any, Any]) -> tuple[list[A
         >>> changed_keys({"a": 1, "b": 1, "c": 1}, {"a": 1, "b": True, "d": 1})
         (['b', 'd'], {'c'})
     """
-    if type(old) is Numbered and type(new) is Numbered:
-        if old.entries is new.entries and old.first == new.first:
-            return [], set()
-        shift = new.first - old.first
-        padded = chain(repeat(_ABSENT, -shift), old.entries, repeat(_ABSENT))
-        old_items = list(islice(padded, max(0, shift), max(0, shift) + len(new)))
-    elif old is new:
+    if old is new or (type(old) is Numbered and old.is_view_of(new)):
         return [], set()
-    else:
-        old_items = list(map(old.get, new, repeat(_ABSENT)))
+    all_keys = new.indices if type(new) is Numbered else list(new)
+    items = list(new.values())
+    old_items = _items_at(old, all_keys)
 
-    is_replaced = list(map(is_not, old_items, new.values()))
-    keys = list(compress(new, is_replaced))
-    before = list(compress(old_items, is_replaced))
-    after = list(compress(new.values(), is_replaced))
+    is_replaced = list(map(is_not, old_items, items))
+    start = [*is_replaced, True].index(True)  # Most changes are at the end.
+    del is_replaced[:start]
+    keys, before, after = (
+        list(compress(column[start:], is_replaced)) for column in (all_keys, old_items, items)
+    )
     # In a queue that loses its head, every item is replaced, but few by an equal one.
     equal_items = compress(zip(keys, before, after, strict=True), map(eq, before, after))
     same_keys = {key for key, old_item, item in equal_items if is_same(old_item, item)}
@@ -150,9 +169,8 @@ def _near_differences(values: list[Any]) -> list[Any]:
         return values
     pairs = [pair for pair in combinations(values, 2) if not is_same(*pair)]
     places = {_first_difference(*pair) for pair in pairs} or {0}
-    nearby = range(-_MAX_VISITED_ITEMS, _MAX_VISITED_ITEMS)
-    indices = sorted({place + offset for place in places for offset in nearby})
-    parts = [[value[index] for index in indices if 0 <= index < len(value)] for value in values]
+    spans = _spans_around(places, _MAX_VISITED_ITEMS)
+    parts = [[item for start, end in spans for item in value[start:end]] for value in values]
     return parts if are_lists else list(map("".join, parts))
 
 
@@ -181,22 +199,34 @@ def excerpt(text: str, others: Sequence[str], context: int) -> str:
         '…977'
     """
     places = {common_prefix_length(text, other) for other in others if other != text} or {0}
-    spans: list[list[int]] = []
-    for place in sorted(places):
-        if not spans or place - context > spans[-1][1]:
-            spans.append([max(0, place - context), 0])
-        spans[-1][1] = place + 1 + context
+    spans = _spans_around(places, context)
     lead = "…" if spans[0][0] > 0 else ""
     trail = "…" if spans[-1][1] < len(text) else ""
     return lead + "…".join(text[start:end] for start, end in spans) + trail
 
 
+def _spans_around(places: set[int], context: int) -> list[list[int]]:
+    """Return the start and the end of each range that is within `context` of some places."""
+    spans: list[list[int]] = []
+    for place in sorted(places):
+        if not spans or place - context > spans[-1][1]:
+            spans.append([max(0, place - context), 0])
+        spans[-1][1] = place + 1 + context
+    return spans
+
+
 def common_prefix_length(first: Sequence[Any], second: Sequence[Any]) -> int:
     """Return the index at which two sequences first differ, or else the shorter one's length."""
-    length = min(len(first), len(second))
-    if first[:length] == second[:length]:  # This is the usual case, and the fastest comparison.
-        return length
-    return next(compress(count(), map(ne, first, second)), length)
+    low, high = 0, min(len(first), len(second))
+    if first[:high] == second[:high]:
+        return high
+    while high - low > 1:  # They differ in this range, and not before it.
+        middle = (low + high) // 2
+        if first[low:middle] == second[low:middle]:
+            low = middle
+        else:
+            high = middle
+    return low
 
 
 def _exact(value: Any) -> str:
