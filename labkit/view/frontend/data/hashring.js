@@ -3,6 +3,7 @@
 import { addTo, appendTo, countHappened, latestChange } from "./indexes.js";
 import { BigInteger, isCollection } from "../base/big_integers.js";
 import { upperBound } from "../base/numbers.js";
+import { held, Version } from "./patches.js";
 
 /** @import { Trace } from "./trace.js" */
 /** @import { Value } from "../types.d.ts" */
@@ -34,9 +35,11 @@ export class TokenHistory {
     if (trace.kind[seq] === "crash") this._setPositions(seq, id, []);
     if (trace.kind[seq] !== "state") return;
 
-    const { ring_size: size, tokens } = trace.data[seq];
+    const { ring_size: size, tokens } = held(trace.data[seq]);
     if (isNumber(size)) this._declaredSize = Math.max(this._declaredSize, size);
-    if (tokens !== undefined) this._setPositions(seq, id, positionsIn(tokens));
+    // Every run is searched for a ring, and a large dict of other tokens has no positions.
+    if (tokens === undefined || (tokens instanceof Version && !tokens.isList)) return;
+    this._setPositions(seq, id, positionsIn(trace.data[seq].tokens));
   }
 
   /**

@@ -1,4 +1,5 @@
 /* Reads a node's role from its attributes, by the rules that labkit/view/roles.py explains. */
+import { held } from "./patches.js";
 
 /** @import { Values } from "../types.d.ts" */
 
@@ -20,11 +21,12 @@ export function isCandidateRole(role) {
 /**
  * Return the role that a node states, or else the one that its other attributes imply.
  * @param {string} id
- * @param {Values} attributes
+ * @param {Values} state
  * @param {{role?: string}} [drawn]
  * @returns {string | null}
  */
-export function roleOf(id, attributes, drawn = {}) {
+export function roleOf(id, state, drawn = {}) {
+  const attributes = held(state); // No large value names a role.
   if ("role" in drawn || "role" in attributes) {
     const role = attributes[drawn.role ?? "role"];
     return typeof role === "string" ? role : null;

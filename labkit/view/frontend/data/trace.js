@@ -7,6 +7,7 @@
 import { Story } from "./story.js";
 import { INJECTED_KINDS, STEP_BEGINNING_KINDS, TRANSIT_KINDS } from "../base/kinds.js";
 import { upperBound } from "../base/numbers.js";
+import { held, PatchReader, renamed } from "./patches.js";
 import { isLeaderRole, roleOf } from "./roles.js";
 import { World } from "./world.js";
 
@@ -18,7 +19,7 @@ import { World } from "./world.js";
 /** The fewest events between two checkpoints. See `Trace._checkpointIfDue`. */
 const MIN_CHECKPOINT_INTERVAL = 256;
 
-const COLUMNS = /** @type {const} */ (["time", "kind", "node", "peer", "id", "due", "data"]);
+const COLUMNS = /** @type {const} */ (["time", "kind", "node", "peer", "id", "due"]);
 
 /**
  * Remove a prefix such as "raft." from the attribute, timer and message names in an event's data.
@@ -32,11 +33,7 @@ function stripPartPrefix(kind, data, prefix) {
   /** @param {string} name */
   const stripPrefix = (name) => (name.startsWith(prefix) ? name.slice(prefix.length) : name);
 
-  if (kind === "state" || kind === "disk") {
-    return Object.fromEntries(
-      Object.entries(data).map(([name, value]) => [stripPrefix(name), value]),
-    );
-  }
+  if (kind === "state" || kind === "disk") return renamed(data, stripPrefix);
   if (typeof data === "string" && ["set", "expire", "timer"].includes(kind)) {
     return stripPrefix(data);
   }
@@ -59,7 +56,7 @@ export class Trace {
   id = [];
   /** @type {number[]} */
   due = [];
-  /** @type {Value[]} */
+  /** @type {Value[]} Attributes and disk values may be in a lazy object. See patches.js. */
   data = [];
   /** @type {(number | null)[]} */
   cause = [];
@@ -103,6 +100,9 @@ export class Trace {
   _openSends = new Map();
   /** @type {Set<string>} The same names as `attributes`, for fast lookups. */
   _knownAttributes = new Set();
+  _patchReader = new PatchReader();
+  /** @type {Value[]} `data` with the prefixes of parts, which the names of later patches have. */
+  _prefixedData = [];
 
   /** @param {TraceHeader} header */
   constructor(header) {
@@ -153,8 +153,12 @@ export class Trace {
       this.text.push(columns.text?.[i] ?? null);
       this.match.push(-1);
 
-      const part = this.drawn[this.node[seq]]?.part;
-      if (part) this.data[seq] = stripPartPrefix(this.kind[seq], this.data[seq], `${part}.`);
+      const kind = this.kind[seq];
+      const node = this.node[seq];
+      const data = this._patchReader.join(kind, node, columns.data[i], columns.patches?.[i]);
+      const part = this.drawn[node]?.part;
+      this._prefixedData.push(data);
+      this.data.push(part ? stripPartPrefix(kind, data, `${part}.`) : data);
 
       this._indexMessage(seq);
       this._indexParticipants(seq);
@@ -168,7 +172,7 @@ export class Trace {
   }
 
   /**
-   * Return the first `count` events.
+   * Return the first `count` events, for another trace to append.
    * @param {number} count
    * @returns {EventColumns}
    */
@@ -180,7 +184,7 @@ export class Trace {
       peer: this.peer.slice(0, count),
       id: this.id.slice(0, count),
       due: this.due.slice(0, count),
-      data: this.data.slice(0, count),
+      data: this._prefixedData.slice(0, count),
       cause: this.cause.slice(0, count),
       text: this.text.slice(0, count),
     };
@@ -385,7 +389,7 @@ export class Trace {
 
   /** @param {number} seq A state change. */
   _indexAttributes(seq) {
-    for (const [name, value] of Object.entries(this.data[seq])) {
+    for (const [name, value] of Object.entries(held(this.data[seq]))) {
       if (value !== null && !this._knownAttributes.has(name)) {
         this._knownAttributes.add(name);
         this.attributes.push(name);

@@ -2,8 +2,10 @@
  * The state of the cluster after some number of events: its nodes, the messages in flight, the
  * partition and the links. Records are replaced and never modified, so a shallow copy is enough
  * for a checkpoint. A `seq` is an event's index in the trace, whose columns docs/trace.md explains.
+ * A record, its state and its disk may be lazy objects (see patches.js), so they are never spread.
  */
 import { HEALED_SETTINGS, PAUSED_AFTER } from "../base/kinds.js";
+import { held, merged, updated } from "./patches.js";
 
 /** @import { Trace } from "./trace.js" */
 /** @import { Links, NodeRecord, Values } from "../types.d.ts" */
@@ -99,7 +101,7 @@ export class World {
       default: {
         const node = this.nodes.get(id);
         const changes = node && nodeChanges(node, trace, seq);
-        if (changes) this.nodes.set(id, { ...node, ...changes });
+        if (changes) this.nodes.set(id, merged(node, changes));
       }
     }
   }
@@ -208,7 +210,7 @@ function nodeChanges(node, trace, seq) {
   switch (kind) {
     case "start": {
       // The disk and the injected faults survive a restart.
-      const { disk, clock, paused, faulty, slow } = node;
+      const { disk, clock, paused, faulty, slow } = held(node);
       const boot = trace.id[seq] ?? node.boot + 1;
       return { ...blankNode(node.id), up: true, boot, disk, clock, paused, faulty, slow };
     }
@@ -226,12 +228,12 @@ function nodeChanges(node, trace, seq) {
     case "state": {
       const changedAt = { ...node.changedAt };
       for (const attribute in data) changedAt[attribute] = seq;
-      return { state: { ...node.state, ...data }, changedAt };
+      return { state: merged(node.state, data), changedAt };
     }
     case "disk":
-      return { disk: { ...node.disk, ...data } };
+      return updated(node, "disk", data);
     case "damage":
-      return { disk: { ...node.disk, ...data.disk } };
+      return updated(node, "disk", data.disk);
     case "slow":
       return { slow: data.seconds };
     case "faulty":
