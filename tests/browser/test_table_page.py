@@ -22,7 +22,7 @@ TEXTS = {
     "n2": "the quick brown fox jumps over the old dog, and runs back into the forest",
 }
 MARKED_TEXTS = """values => compare(values).map(items =>
-  items.filter(item => item.differs).map(item => item.text))"""
+  items.filter(item => item.differs).map(item => item.text()))"""
 
 
 class Replica(Node):

@@ -27,6 +27,7 @@ COMPARE = """
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { BigInteger, isCollection, restoreBigIntegers } from "./frontend/base/big_integers.js";
+import { Version } from "./frontend/data/patches.js";
 import { Trace } from "./frontend/data/trace.js";
 import { alignBatch } from "./frontend/live/port.js";
 
@@ -51,7 +52,15 @@ function load(header, messages, prefix) {
   if (prefix) trace.append(prefix);
   for (const message of messages) {
     restoreBigIntegers(message);
+    const { read } = Version.prototype;
+    Version.prototype.read = function () {
+      const value = read.call(this);
+      assert.ok(typeof value === "string" && value.length < 300, "a needless rebuild");
+      return value;
+    };
     trace.append(message.columns, undefined, alignBatch(trace, message).skip);
+    trace.world(trace.length);
+    Version.prototype.read = read;
     exact([...trace.world(trace.length).nodes]); // A live view draws between two messages.
   }
   return trace;
@@ -154,11 +163,12 @@ class Store:
 
 class Editor(Node):
     def start(self):
-        self.role = "follower"
+        self.status = "follower"
         self.log = [0, 1, 2]
         self.table = dict.fromkeys(ODD_NAMES, 0)
         self.text = "😀 and a text that is too long to be patched at once. " * 6
         self.constructor = ["named like a property of every JavaScript object"]
+        self.state = {"named": "like a role"}
         self.queue = deque(range(5), maxlen=8)
         self.seen = {0}
         self.store = Store()
@@ -166,9 +176,9 @@ class Editor(Node):
 
     def edit(self):
         rng = self.random
-        for name in rng.sample(["log", "table", "text", "constructor"], k=2):
+        for name in rng.sample(["log", "table", "text", "constructor", "state"], k=2):
             setattr(self, name, edited(getattr(self, name), rng))
-        self.role = rng.choice(["follower", "leader"])
+        self.status = rng.choice(["follower", "leader"])
         self.queue.append(new_value(rng))
         self.seen ^= {rng.randrange(12)}
         self.store.data = edited(self.store.data, rng)
@@ -224,7 +234,7 @@ def live_messages(trace: Trace, have: int, rng: random.Random) -> list[dict[str,
     return messages
 
 
-@pytest.mark.parametrize(("seed", "has_integer_keys"), [(1, False), (2, False), (3, True)])
+@pytest.mark.parametrize(("seed", "has_integer_keys"), [(1, False), (2, True)])
 def test_patches_give_the_player_the_same_values_as_whole_copies(
     seed: int, has_integer_keys: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

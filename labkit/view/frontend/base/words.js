@@ -13,6 +13,9 @@ const MAX_NAMES_IN_PHRASE = 5;
 /** The description of a step ends after this many clauses. */
 const MAX_CLAUSES = 7;
 
+/** No place that shortens a value shows this many characters of it. */
+export const MAX_EXCERPT_LENGTH = 1000;
+
 /** CJK and fullwidth characters, which are nearly twice as wide as Latin letters. */
 const WIDE_CHARACTER = /[\u2e80-\u9fff\uf900-\ufaff\uff00-\uff60]/;
 
@@ -40,9 +43,10 @@ export function plural(count, noun) {
  * Format a value as Python would, with a message as a call of its class.
  * @param {Value} value
  * @param {boolean} [isExact] Whether to show every digit of a float, and every space of a text.
+ * @param {number} [minLength] Items that would begin after this many characters may be left out.
  * @returns {string}
  */
-export function repr(value, isExact = false) {
+export function repr(value, isExact = false, minLength = Infinity) {
   if (value === null || value === undefined) return "None";
   if (value === true) return "True";
   if (value === false) return "False";
@@ -55,14 +59,40 @@ export function repr(value, isExact = false) {
     const text = isExact ? withVisibleSpaces(value) : value;
     return text.includes("'") ? JSON.stringify(text) : `'${text.replaceAll("\n", "\\n")}'`;
   }
-  const inner = (/** @type {Value} */ item) => repr(item, isExact);
-  if (Array.isArray(value)) return `[${value.map(inner).join(", ")}]`;
+  const inner = (/** @type {Value} */ item) => repr(item, isExact, minLength);
+  /** @type {(items: Value[], format: (item: Value) => string) => string} */
+  const join = (items, format) => formatFirst(items, format, minLength).join(", ");
+  if (Array.isArray(value)) return `[${join(value, inner)}]`;
   if (value.$) {
-    const fields = messageFields(value).map(([name, field]) => `${name}=${inner(field)}`);
-    return `${value.$}(${fields.join(", ")})`;
+    const fields = join(messageFields(value), ([name, field]) => `${name}=${inner(field)}`);
+    return `${value.$}(${fields})`;
   }
-  const items = Object.entries(value).map(([key, item]) => `${inner(key)}: ${inner(item)}`);
-  return `{${items.join(", ")}}`;
+  return `{${join(Object.keys(value), (key) => `${inner(key)}: ${inner(value[key])}`)}}`;
+}
+
+/**
+ * Return the `repr` of a value, cut to a length. Only that much of a large value is formatted.
+ * @param {Value} value
+ * @param {number} [maxLength]
+ */
+export function excerpt(value, maxLength = MAX_EXCERPT_LENGTH) {
+  return truncate(repr(value, false, MAX_EXCERPT_LENGTH), maxLength);
+}
+
+/**
+ * Format items until their texts together are longer than `minLength`.
+ * @template Item
+ * @param {Item[]} items
+ * @param {(item: Item) => string} format
+ * @param {number} minLength
+ */
+export function formatFirst(items, format, minLength) {
+  const texts = [];
+  for (let length = 0; length <= minLength && texts.length < items.length;) {
+    texts.push(format(items[texts.length]));
+    length += texts.at(-1).length;
+  }
+  return texts;
 }
 
 /**
@@ -85,7 +115,7 @@ export function withVisibleSpaces(text) {
 export function brief(value, maxLength = 22) {
   if (value === null || value === undefined) return "—";
   if (typeof value === "string") return truncate(value.replaceAll("\n", " "), maxLength);
-  const text = repr(value);
+  const text = excerpt(value);
   if (text.length <= maxLength || !isCollection(value)) return text;
   if (Array.isArray(value)) return plural(value.length, "item");
   if (!value.$) return plural(Object.keys(value).length, "key");
@@ -217,13 +247,13 @@ function eventClause(trace, seq) {
       if (data === "deliver") return givenText(trace, seq);
       return `${givenText(trace, seq)} until ${formatSeconds(trace.due[seq])}`;
     case "corrupt":
-      return `${givenText(trace, seq)}: it is now ${truncate(repr(data), 60)}`;
+      return `${givenText(trace, seq)}: it is now ${excerpt(data, 60)}`;
     case "set":
     case "cancel":
       return "";
     case "state":
       return Object.entries(data)
-        .map(([name, value]) => `${name} = ${truncate(repr(value), 60)}`)
+        .map(([name, value]) => `${name} = ${excerpt(value, 60)}`)
         .join(", ");
     case "disk":
       return `writes ${Object.keys(data).join(", ")} to disk`;

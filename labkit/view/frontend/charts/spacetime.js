@@ -17,7 +17,7 @@ import { html, setAttribute, setChildren, setText } from "../base/dom.js";
 import { clamp, upperBound } from "../base/numbers.js";
 import { canvasScale, pointerWithin } from "../base/page.js";
 import { messageLines, paintPeriod, strokeLines, SYMBOL_OVERHANG_FRACTION } from "./spacepaint.js";
-import { describeEvent, messageFields, plural, repr, truncate } from "../base/words.js";
+import { describeEvent, excerpt, messageFields, plural, truncate } from "../base/words.js";
 
 /** @import { LightCone } from "../data/causality.js" */
 /** @import { Geometry, Line } from "./spacepaint.js" */
@@ -595,7 +595,7 @@ export class SpaceTime {
   _fillTooltip(send, { x, y }) {
     const trace = this._trace;
     const fields = messageFields(trace.data[send])
-      .map(([name, value]) => `${name}=${truncate(repr(value), 40)}`)
+      .map(([name, value]) => `${name}=${excerpt(value, 40)}`)
       .join("  ");
     setChildren(
       this._tooltip,

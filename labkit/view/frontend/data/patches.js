@@ -25,7 +25,7 @@ const MAX_SHORT_TEXT_LENGTH = 256;
 /** An object with more names than this is not copied for each change. See `updated`. */
 const MAX_COPIED_NAMES = 64;
 
-const SURROGATE = /[\ud800-\udfff]/;
+const SURROGATE_PAIRS = /[\ud800-\udbff][\udc00-\udfff]/g;
 const ORDINARY_PROPERTY = { writable: true, enumerable: true, configurable: true };
 const HELD = Symbol("held");
 
@@ -144,7 +144,8 @@ export class PatchReader {
  */
 function nextVersion(previous, patch) {
   const isShortText = typeof previous === "string" && previous.length <= MAX_SHORT_TEXT_LENGTH;
-  return isShortText ? patchedText(previous, patch) : new Version(previous, patch);
+  const version = new Version(previous, patch);
+  return isShortText ? version.read() : version;
 }
 
 /** A large value at one moment. It knows only earlier versions, so two runs can share it. */
@@ -215,6 +216,8 @@ class Draft {
 
   /** @type {Set<Value>} */
   _copies = new Set();
+  /** @type {Map<string, number>} The texts that it has made, with their lengths in code points. */
+  _textLengths = new Map();
   /**
    * The keys of each copy that has gained one before its end. An object can only be reordered by
    * filling it anew, which `finish` does once for all patches.
@@ -275,12 +278,17 @@ class Draft {
    * @param {string} text
    * @param {Patch} patch
    */
-  _patchedText(text, patch) {
+  _patchedText(text, { splice = [] }) {
+    let length = this._textLengths.get(text) ?? countCodePoints(text);
     // A result that a further patch replaces takes no memory.
-    if (!this._copies.delete(text)) this.copiedCount += text.length / CHARACTERS_PER_VALUE;
-    const result = patchedText(text, patch);
-    this._copies.add(result);
-    return result;
+    if (!this._textLengths.delete(text)) this.copiedCount += length / CHARACTERS_PER_VALUE;
+    for (const [start, count, inserted] of splice.toReversed()) {
+      const head = text.slice(0, indexAt(text, length, start));
+      text = head + inserted + text.slice(indexAt(text, length, start + count));
+      length += countCodePoints(inserted) - count;
+    }
+    this._textLengths.set(text, length);
+    return text;
   }
 
   /**
@@ -342,25 +350,21 @@ function replaceRange(list, start, count, items) {
 }
 
 /**
+ * Return the index in a text of a position, which counts code points, as Python does.
  * @param {string} text
- * @param {Patch} patch Its indices count code points, as Python does.
+ * @param {number} length In code points. With it, a position near the end is found at once.
+ * @param {number} position
  */
-function patchedText(text, { splice = [] }) {
-  for (const [start, count, inserted] of splice.toReversed()) {
-    const from = afterCodePoints(text, 0, start);
-    text = text.slice(0, from) + inserted + text.slice(afterCodePoints(text, from, count));
+function indexAt(text, length, position) {
+  if (length === text.length) return position;
+  let index = text.length;
+  for (let left = length - position; left > 0; left -= 1) {
+    index -= text.codePointAt(index - 2) > 0xffff ? 2 : 1;
   }
-  return text;
+  return index;
 }
 
-/**
- * Return the index that lies a number of code points after another.
- * @param {string} text
- * @param {number} index
- * @param {number} count
- */
-function afterCodePoints(text, index, count) {
-  if (!SURROGATE.test(text)) return index + count;
-  for (let left = count; left > 0; left -= 1) index += text.codePointAt(index) > 0xffff ? 2 : 1;
-  return index;
+/** @param {string} text */
+function countCodePoints(text) {
+  return text.length - (text.match(SURROGATE_PAIRS)?.length ?? 0);
 }
