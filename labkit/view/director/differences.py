@@ -217,7 +217,8 @@ def _spans_around(places: set[int], context: int) -> list[list[int]]:
 
 def common_prefix_length(first: Sequence[Any], second: Sequence[Any]) -> int:
     """Return the index at which two sequences first differ, or else the shorter one's length."""
-    low, high = 0, min(len(first), len(second))
+    low = 0
+    high = min(len(first), len(second))
     if first[:high] == second[:high]:
         return high
     while high - low > 1:  # They differ in this range, and not before it.

@@ -54,7 +54,8 @@ def align(old: Columns, new: Columns, same: Same = is_) -> Alignment:
             kept_values = old[1] if old_start - old_at == len(old[1]) else old[1][old_at:old_start]
             for offset in _mismatches(kept_values, new[1], 0, new_at):
                 reassigned.append((old_at + offset, new_at + offset))
-            old_at, new_at = old_stop, new_stop
+            old_at = old_stop
+            new_at = new_stop
     return Alignment(old, new, regions, reassigned)
 
 
@@ -66,7 +67,8 @@ def refined(alignment: Alignment, same: Same) -> Alignment:
     else:
         return alignment
 
-    old, new = alignment.old, alignment.new
+    old = alignment.old
+    new = alignment.new
     regions = []
     reassigned = list(alignment.reassigned)
     for region in alignment.regions:

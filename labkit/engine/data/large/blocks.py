@@ -109,7 +109,7 @@ class Blocks:
         Args:
             owner: What `changed` returns for it.
             value: The object.
-            views: Its live contents, as a `Copier` lists them.
+            views: The object's live contents, as a `Copier` lists them.
         """
         reader = _reader_of(value)
         subject = value if reader else views
@@ -142,10 +142,11 @@ class Blocks:
 
     def changed(self) -> list[Any]:
         """Return the owners of the objects that hold something else than when they were watched."""
-        return [
-            watch.owner
-            for block in self._blocks
-            if not _holds(block.reader, block.subjects, block.seen)
-            for watch in block.watches
-            if not _holds(block.reader, [watch.subject], watch.seen)
-        ]
+        owners = []
+        for block in self._blocks:
+            reader = block.reader
+            if not _holds(reader, block.subjects, block.seen):
+                for watch in block.watches:
+                    if not _holds(reader, [watch.subject], watch.seen):
+                        owners.append(watch.owner)
+        return owners

@@ -132,7 +132,8 @@ class ToJson(_Converter):
         removed_names = {names[id(key)] for key in patch.remove}
         length = len(old) - len(removed_names)
         for key, _ in patch.set:
-            length += names[id(key)] not in old or names[id(key)] in removed_names
+            if names[id(key)] not in old or names[id(key)] in removed_names:
+                length += 1
         return names if length == len(self._results[id(patch)]) else None
 
     def _other_patch(self, patch: Patch, old: Any, new: Any) -> Patch | None:

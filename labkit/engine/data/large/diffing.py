@@ -100,7 +100,8 @@ class Differ:
         return align(columns_of(old, base), columns_of(new, base), same)
 
     def _sequence_patch(self, alignment: Alignment) -> Patch | None:
-        (old,), (new,) = alignment.old, alignment.new
+        (old,) = alignment.old
+        (new,) = alignment.new
         edits = []
         splices = []
         inserted_count = 0
@@ -125,7 +126,8 @@ class Differ:
         return Patch(edit=tuple(edits), splice=tuple(splices))
 
     def _mapping_patch(self, alignment: Alignment) -> Patch | None:
-        (old_keys, old_values), (keys, values) = alignment.old, alignment.new
+        (old_keys, old_values) = alignment.old
+        (keys, values) = alignment.new
         edits = []
         assigned = []
         for old_index, index in alignment.reassigned:
@@ -179,7 +181,8 @@ def _is_same_key(old: Any, new: Any) -> bool:
 
 
 def _set_patch(alignment: Alignment) -> Patch | None:
-    (old,), (new,) = alignment.old, alignment.new
+    (old,) = alignment.old
+    (new,) = alignment.new
     removed = {item: item for start, stop, _, _ in alignment.regions for item in old[start:stop]}
     added = []
     for _, _, start, stop in alignment.regions:

@@ -69,7 +69,7 @@ class _Entry:
 
     Attributes:
         original: The object.
-        snapshot: Its latest copy.
+        snapshot: The object's latest copy.
         parents: The entries whose objects refer to it, and how often.
     """
 
@@ -134,7 +134,8 @@ class Follower(Copier, Snapshot):
             earlier_copies: The copies that the snapshot shares where they are still right.
         """
         self._adopt(value)
-        changed, self._changed = self._changed, []
+        changed = self._changed
+        self._changed = []
         self.earlier_copies = earlier_copies
         self.known = {}
         self.work = 0
@@ -206,8 +207,10 @@ class Follower(Copier, Snapshot):
         return entry.snapshot
 
     def _renew(self, entry: _Entry) -> None:
-        outer_children, outer_views = self._children, self.views
-        self._children, self.views = [], []
+        outer_children = self._children
+        outer_views = self.views
+        self._children = []
+        self.views = []
         self._open.add(entry)
         self._blocks.forget(entry.watch)
         entry.watch = None
@@ -224,7 +227,8 @@ class Follower(Copier, Snapshot):
 
         self._open.remove(entry)
         self.work += 1
-        self._children, self.views = outer_children, outer_views
+        self._children = outer_children
+        self.views = outer_views
 
     def _renew_table(self, entry: _Entry, base: Any) -> None:
         is_known = entry.table is not None
@@ -248,7 +252,8 @@ class Follower(Copier, Snapshot):
         if is_known:
             of_copies = Alignment(table.copied, copied, alignment.regions, alignment.reassigned)
             self.known[id(entry.snapshot)] = (old_snapshot, of_copies)
-        table.seen, table.copied = alignment.new, copied
+        table.seen = alignment.new
+        table.copied = copied
         self._register_table(entry)
 
     def _with_stale_marks(self, column: list[Any]) -> list[Any]:

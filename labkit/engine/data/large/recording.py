@@ -49,7 +49,7 @@ class Gauge:
 
         Args:
             name: The value's name.
-            shown: Its JSON data.
+            shown: The value's JSON data.
             copied_count: The values in its snapshot, which may have parts that are not shown.
         """
         text = _as_text(shown)
@@ -134,9 +134,9 @@ class LargeAttribute(LargeValue):
 
     Args:
         name: The attribute's name.
-        value: Its value, which has just been recorded whole.
-        picture: Its JSON data, by name.
-        snapshots: Those of all of the node's attributes.
+        value: The attribute's value, which has just been recorded whole.
+        picture: The value's JSON data, by name.
+        snapshots: The snapshots of all of the node's attributes.
         count: Gets the number of values that each version adds to the trace.
 
     Attributes:
@@ -173,7 +173,7 @@ class LargeAttribute(LargeValue):
         Args:
             value: The attribute's value.
             shown_values: What the picture shows of it, by name, before it is converted to JSON.
-            snapshots: Those of all of the node's attributes.
+            snapshots: The snapshots of all of the node's attributes.
             data: The event's JSON data.
             exact: The event's own values.
         """

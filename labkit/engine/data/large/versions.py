@@ -91,7 +91,8 @@ class Series:
         # Each stop halves the distance. So reading backwards applies each patch only a few times.
         while start < index:
             stop = index - (index - start) // 2
-            start, value = stop, applied(value, *self.patches[start + 1 : stop + 1])
+            value = applied(value, *self.patches[start + 1 : stop + 1])
+            start = stop
             rebuilt.append((start, value))
         if not rebuilt:
             rebuilt.append((start, value))
