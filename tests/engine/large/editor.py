@@ -1,6 +1,7 @@
 """A node that edits values of every shape at random. A sandbox can run this file, too."""
 
 import enum
+from array import array
 from builtins import frozendict
 from collections import Counter, OrderedDict, UserDict, defaultdict, deque
 from dataclasses import dataclass, field, replace
@@ -146,6 +147,7 @@ class Shapes:
         ]
         if not self.is_data:
             makers += [lambda: Box(self.value(depth, length))] * 3
+            makers += [lambda: array("i", range(length))]
             makers += [lambda: Stack(range(length)), lambda: UserDict({1: [0] * length})]
         return self.random.choice(makers)()
 
@@ -176,6 +178,8 @@ class Shapes:
         elif type(value) is str and len(value) > 9:
             at = random.randrange(len(value))
             return value[:at] + random.choice(["", "😀", "ab"]) + value[at + random.randrange(3) :]
+        elif isinstance(value, array):
+            value.append(1)
         elif isinstance(value, UserDict):
             value[1].append(self.item())
         else:

@@ -49,8 +49,8 @@ def test_the_error_for_an_invalid_line_gives_its_number_and_the_problem(lines, l
 
 def test_a_trace_of_a_newer_labkit_is_refused_with_advice(lines):
     whole, reopen = lines
-    with pytest.raises(LabkitError, match=r"line 1: this trace has version 2.*update labkit"):
-        reopen([json.dumps(json.loads(whole[0]) | {"version": 2}), *whole[1:]])
+    with pytest.raises(LabkitError, match=r"line 1: this trace has version 3.*update labkit"):
+        reopen([json.dumps(json.loads(whole[0]) | {"version": 3}), *whole[1:]])
 
 
 def test_a_missing_file_or_one_that_is_not_a_trace_is_refused(lines, tmp_path):

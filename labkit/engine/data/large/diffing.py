@@ -13,8 +13,8 @@ from msgspec import UNSET
 from labkit.engine.data.definition import MAPPINGS, SCALARS, SEQUENCES, SETS
 from labkit.engine.data.large.alignment import Alignment, Columns, align, refined
 from labkit.engine.data.large.identities import identity_of
-from labkit.engine.data.large.patch import TEXTS, ObjectPatch, Patch, size_of
-from labkit.engine.data.snapshots import Layout, attributes_of, is_constant, is_same, layout_of
+from labkit.engine.data.large.patch import TEXTS, ObjectPatch, Patch, patchable_layout, size_of
+from labkit.engine.data.snapshots import Layout, attributes_of, is_same
 
 # A value of at most this `size_of` is replaced, and not patched, since a patch would save little.
 # A reader then gets the very snapshot, so a record that two attributes share is still one object.
@@ -54,7 +54,7 @@ class Differ:
         elif size_of(new, SMALL_SIZE) > SMALL_SIZE:
             if kind in TEXTS:
                 patch = _text_patch(old, new)
-            elif not is_constant(kind) and (layout := layout_of(kind)) is not None:
+            elif (layout := patchable_layout(kind)) is not None:
                 patch = self._object_patch(old, new, layout)
         self._depth -= 1
         if patch is None:
@@ -89,7 +89,7 @@ class Differ:
             return self._mapping_patch(self._alignment(old, new, base, _is_same_key))
         if base in SETS:
             return _set_patch(self._alignment(old, new, base, _is_same_key))
-        return None if base is bytearray else Patch()
+        return Patch()
 
     def _alignment(
         self, old: Any, new: Any, base: Any, same: Callable[[Any, Any], bool]

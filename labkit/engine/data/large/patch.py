@@ -6,8 +6,9 @@ those of JSON data, which the player applies in `frontend/data/patches.js`.
 
 from __future__ import annotations
 
+import functools
 from collections import OrderedDict, deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import chain
 from typing import Any
 
@@ -17,8 +18,10 @@ from msgspec import UNSET
 from labkit.engine.data.definition import MAPPINGS, SCALARS, SEQUENCES, SETS, FrozenDict
 from labkit.engine.data.large.identities import Identity
 from labkit.engine.data.snapshots import (
+    Layout,
     attributes_of,
     empty_like,
+    is_array,
     is_constant,
     items_of,
     layout_of,
@@ -111,7 +114,7 @@ class Draft:
 
     def _patched_object(self, value: Any, patch: Patch, is_copy: bool) -> Any:
         kind: type = type(value)
-        layout = None if kind in SCALARS else layout_of(kind)
+        layout = patchable_layout(kind)
         if layout is None:
             raise BadPatch(f"it changes a part of {value!r:.40}")
         base = layout.base
@@ -251,12 +254,23 @@ def applied(value: Any, *patches: Patch) -> Any:
     return draft.value
 
 
+@functools.lru_cache(maxsize=1024)
+def _patchable_layout(kind: type) -> Layout | None:
+    return (
+        None if is_constant(kind) or is_array(kind) or issubclass(kind, TEXTS) else layout_of(kind)
+    )
+
+
+# The layout of a class whose instances consist of items and attributes, or None for any other.
+patchable_layout: Callable[[type], Layout | None] = _patchable_layout
+
+
 def shallow_copy(value: Any) -> Any:
     """Return another snapshot with the same items and attributes, or the same if it has none."""
     kind: type = type(value)
-    if kind is list or kind is dict or kind is set:
+    if kind is list or kind is dict or kind is set or kind is bytearray:
         return value.copy()
-    layout = None if is_constant(kind) or kind in TEXTS else layout_of(kind)
+    layout = patchable_layout(kind)
     if layout is None:
         return value
     base = layout.base
@@ -332,7 +346,7 @@ def _parts(value: Any) -> Iterable[Any]:
         return value  # type: ignore[no-any-return]
     if kind is dict:
         return chain(value, value.values())
-    layout = None if is_constant(kind) else layout_of(kind)
+    layout = patchable_layout(kind)
     if layout is None:
         return ()
     return chain(items_of(value, layout), attributes_of(value, layout).values())

@@ -8,8 +8,15 @@ from typing import Any
 
 from labkit.engine.data.definition import COLLECTIONS
 from labkit.engine.data.large.diffing import SMALL_SIZE
-from labkit.engine.data.large.patch import Draft, ObjectPatch, Patch, applied, shallow_copy
-from labkit.engine.data.snapshots import attributes_of, layout_of
+from labkit.engine.data.large.patch import (
+    Draft,
+    ObjectPatch,
+    Patch,
+    applied,
+    patchable_layout,
+    shallow_copy,
+)
+from labkit.engine.data.snapshots import attributes_of
 
 # A version is also kept whole, as a *keyframe*, once that takes no more than this many values for
 # each patch since the last keyframe. So memory grows with the number of patches, and rebuilding
@@ -153,7 +160,7 @@ class Version:
 def with_outer_copies(value: Any) -> Any:
     """Copy a collection. Of a record or another object, copy the collections that it holds too."""
     kind: type = type(value)
-    layout = None if kind in COLLECTIONS or kind is str else layout_of(kind)
+    layout = None if kind in COLLECTIONS else patchable_layout(kind)
     if layout is None:
         return shallow_copy(value)
     copies = tuple(
