@@ -99,7 +99,7 @@ def measure_memory(shapes: Sequence[str]) -> None:
 
 
 def _growth(small: float, large: float) -> str:
-    return f"{small:.3g} to {large:.4g} ({large / small:.1f})"
+    return f"{small:.3g} to {large:.3g} ({large / small:.1f})"
 
 
 # --- time
@@ -127,6 +127,7 @@ def _search(shape: str, write_count: int, *, fails: bool) -> None:
 
 
 def _times(shape: str, write_count: int) -> list[float]:
+    _search(shape, 3, fails=True)  # The first run of a process has a fixed cost.
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "run.jsonl")
         cluster, running = _timed(loads.run, shape, write_count)
@@ -141,14 +142,17 @@ def _times(shape: str, write_count: int) -> list[float]:
 def measure_times(shapes: Sequence[str]) -> None:
     rows = []
     for shape in shapes:
-        _times(shape, 3)  # This imports the view.
         rounds = [[_forked(_times, shape, count) for count in (100, 1_000)] for _ in range(ROUNDS)]
         small, large = (
             map(median, zip(*times, strict=True)) for times in zip(*rounds, strict=True)
         )
-        rows.append([shape, *map(_growth, small, large)])
+        cells = (
+            f"{new * 1_000:.0f} ({new / old:.1f})" for old, new in zip(small, large, strict=True)
+        )
+        rows.append([shape, *cells])
     headings = ["shape", "the run", "saving", "opening", "a search", "a failure's report"]
-    show("From 100 to 1,000 writes, in seconds", headings, rows, "")
+    note = "In brackets: how many times as long as for 100 writes."
+    show("1,000 writes, in milliseconds", headings, rows, note)
 
 
 def _view(shape: str, write_count: int) -> tuple[float, float]:

@@ -449,7 +449,8 @@ class StepReader:
                 elif kind == "timer":
                     step.timer = data
                 elif kind == "disk":
-                    step.written = joined(dict, step.written, read(data, form))
+                    written = data if form == "plain" else read(data, form)
+                    step.written = joined(dict, step.written, written)
                 elif kind == "start":
                     step.after = self._attributes_class()
                 elif kind == "note":

@@ -52,13 +52,8 @@ class Abbreviated(JsonData):
     """
 
     __slots__ = ("deleted", "exact")
-
-    def __init__(
-        self, data: Mapping[str, Any], exact: dict[Any, Any], deleted: Collection[str] = ()
-    ):
-        dict.__init__(self, data)
-        self.exact = exact
-        self.deleted = deleted
+    exact: dict[Any, Any]
+    deleted: Collection[str]
 
 
 class Patched(LazyJson, Abbreviated):
@@ -66,10 +61,22 @@ class Patched(LazyJson, Abbreviated):
 
     __slots__ = ()
 
-    def __init__(self, data: dict[str, Any], exact: dict[Any, Any], deleted: Collection[str] = ()):
-        dict.__init__(self, dict.items(data))
-        self.exact = Lazy(dict.items(exact))
-        self.deleted = deleted
+
+def abbreviated(
+    data: dict[str, Any],
+    exact: dict[Any, Any],
+    deleted: Collection[str] = (),
+    is_patched: bool = False,
+) -> Abbreviated:
+    """Return an event's data. This is faster than an `__init__`, and runs in most steps."""
+    if is_patched:
+        result: Abbreviated = Patched(held_items(data))
+        result.exact = Lazy(held_items(exact))
+    else:
+        result = Abbreviated(data)
+        result.exact = exact
+    result.deleted = deleted
+    return result
 
 
 class WithListTypes(dict[str, Any]):
@@ -77,11 +84,6 @@ class WithListTypes(dict[str, Any]):
 
     __slots__ = ("list_types",)
     list_types: Mapping[str, ListType]
-
-
-def abbreviate(values: dict[Any, Any]) -> Abbreviated:
-    """Return the data for an event that has the whole values of some keys of a disk."""
-    return Abbreviated(plain(values), values)
 
 
 class DiskRecorder:
@@ -97,6 +99,17 @@ class DiskRecorder:
 
     def data(self, changes: dict[Any, Any]) -> Abbreviated:
         """Return the data for the new values of some keys. A deleted one has None."""
+        if self._large:
+            return self._data_with_patches(changes)
+        data = plain(changes)
+        for name, shown in data.items():
+            if type(shown) in _SIZED_JSON_TYPES and self._gauge.is_due(name, shown):
+                self._begin_patches(
+                    name, dict(zip(data, changes.values(), strict=True))[name], shown
+                )
+        return abbreviated(data, changes)
+
+    def _data_with_patches(self, changes: dict[Any, Any]) -> Abbreviated:
         data = plain(dict.fromkeys(changes))
         exact = changes.copy()
         is_patched = False
@@ -108,9 +121,12 @@ class DiskRecorder:
                 self._gauge.give_up(name, self._large.pop(name).patch_count)
             shown = data[name] = plain(stored)
             if type(shown) in _SIZED_JSON_TYPES and self._gauge.is_due(name, shown):
-                count = functools.partial(self._gauge.count, name)
-                self._large[name] = LargeValue(stored, {name: shown}, count)
-        return (Patched if is_patched else Abbreviated)(data, exact)
+                self._begin_patches(name, stored, shown)
+        return abbreviated(data, exact, is_patched=is_patched)
+
+    def _begin_patches(self, name: str, stored: Any, shown: Any) -> None:
+        count = functools.partial(self._gauge.count, name)
+        self._large[name] = LargeValue(stored, {name: shown}, count)
 
 
 def is_lossy(data: Any) -> bool:
@@ -156,7 +172,7 @@ def updated[D: dict[str, Any]](kind: type[D], attributes: D, data: dict[str, Any
     """Return a node's attributes after a "state" event, as a new dict of the class `kind`."""
     is_exact = form != "plain" and isinstance(data, Abbreviated)
     values = data.exact if is_exact else data  # type: ignore[attr-defined]
-    if type(attributes) is kind and not isinstance(values, Lazy):
+    if type(attributes) is kind and not isinstance(values, Lazy):  # as `joined` does, but sooner
         result = kind(attributes)
         result.update(values)
     else:
@@ -177,7 +193,8 @@ def renamed(data: dict[str, Any], rename: Callable[[str], str | None]) -> dict[s
     if not isinstance(data, Abbreviated):
         return LazyJson(with_new_names(data)) if isinstance(data, Lazy) else with_new_names(data)
     deleted_names = tuple(with_new_names(dict.fromkeys(data.deleted)))
-    return type(data)(with_new_names(data), with_new_names(data.exact), deleted_names)
+    is_patched = type(data) is Patched
+    return abbreviated(with_new_names(data), with_new_names(data.exact), deleted_names, is_patched)
 
 
 def merged(first: dict[str, Any], second: dict[str, Any]) -> dict[str, Any]:
@@ -187,7 +204,7 @@ def merged(first: dict[str, Any], second: dict[str, Any]) -> dict[str, Any]:
     deleted_names = (*getattr(first, "deleted", ()), *getattr(second, "deleted", ()))
     data = joined(dict, first, second)
     exact = joined(dict, read(first, "own"), read(second, "own"))
-    return (Patched if isinstance(data, Lazy) else Abbreviated)(data, exact, deleted_names)
+    return abbreviated(data, exact, deleted_names, is_patched=isinstance(data, Lazy))
 
 
 class _ListedName(str):

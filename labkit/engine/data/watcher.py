@@ -9,7 +9,7 @@ from contextlib import suppress
 from types import MemberDescriptorType
 from typing import Any, NamedTuple
 
-from labkit.engine.data.changes import Abbreviated, Patched
+from labkit.engine.data.changes import abbreviated
 from labkit.engine.data.large.recording import (
     LARGE_BYTES,
     Count,
@@ -111,7 +111,7 @@ class Watcher:
             if name[:1] != "_" and not (may_move and snapshots[name].move_to(value)):
                 names.append(name)
         for name in snapshots:
-            if name not in names and not snapshots[name].is_current():
+            if not snapshots[name].is_current() and name not in names:
                 names.append(name)
                 is_in_order = len(names) == 1
         if not is_in_order:
@@ -199,18 +199,11 @@ class Watcher:
                     data[name] = plain_or_class_name(value)
                     self._measure(name, {name: data[name]}, 0)
 
-        if is_abbreviated:
-            return self._abbreviated(Patched if is_patched else Abbreviated, data, exact)
-        return data or None
-
-    def _abbreviated(
-        self, kind: type[Abbreviated], data: dict[str, Any], exact: dict[str, Any]
-    ) -> Abbreviated | None:
-        if not (data or exact):
-            return None
-        has_deletions = not exact.keys() <= self._values.keys()
-        deleted_names = sorted(exact.keys() - self._values.keys()) if has_deletions else ()
-        return kind(data, exact, deleted_names)
+        if not (is_abbreviated and (data or exact)):
+            return data or None
+        has_deletions = not exact.keys() <= values.keys()
+        deleted_names = sorted(exact.keys() - values.keys()) if has_deletions else ()
+        return abbreviated(data, exact, deleted_names, is_patched)
 
     def _record_deeply(
         self, name: str, value: Any, data: dict[str, Any], exact: dict[str, Any], *, is_simple: bool
@@ -291,14 +284,14 @@ class Watcher:
         else:
             old_picture = {}
         is_left_out = value is _ABSENT or id(value) in self._hidden or name in self._inherited_names
-        shown_values = {} if is_left_out else _shown_values(name, value, name in old_picture)
-        picture = {key: plain_or_class_name(shown) for key, shown in shown_values.items()}
+        picture = {} if is_left_out else _shown_values(name, value, name in old_picture)
         self._pictures[name] = picture
 
         for key in old_picture:
             if key not in picture:
                 data[key] = None
-        for key, shown in picture.items():
+        for key, item in picture.items():
+            shown = picture[key] = plain_or_class_name(item)
             if not is_same(old_picture.get(key, _ABSENT), shown):
                 data[key] = shown
 

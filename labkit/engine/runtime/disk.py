@@ -173,8 +173,8 @@ class Disk(MutableMapping[Any, Any]):
             self._data[key] = value
 
     def _copy(self, key: Any, value: Any) -> Any:
-        stored = self._copies.next_copy(key, value)
-        if stored is not None:
+        copies = self._copies
+        if key in copies.followed and (stored := copies.next_copy(key, value)) is not None:
             return stored
         if not self._process.traced:
             # In a traced run, `values.plain` caches each message that it converts. Fill that cache
@@ -182,7 +182,7 @@ class Disk(MutableMapping[Any, Any]):
             values.plain(value)
         stored = values.copy(value, f"disk[{key!r}]")
         if key in self._data:
-            self._copies.note_rewrite(key, value, stored)
+            copies.note_rewrite(key, value, stored)
         return stored
 
     def __delitem__(self, key: Any) -> None:

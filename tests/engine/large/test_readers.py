@@ -116,9 +116,10 @@ def test_events_moments_steps_and_files_are_those_of_whole_copies(program, seeds
         versions += version_count(patched)
         assert_same_readings(whole, patched, tmp_path, seed)
 
-        # The node has described its own values, so this does not rely on any snapshot.
+        # The node has described its own values, so this does not rely on any snapshot. One
+        # that contains itself, which reads "...", may be copied with a further level.
         for step in Past.of(patched).steps("n1"):
-            if step.notes and step.time < SLOW_DISK_TIME:
+            if step.notes and step.time < SLOW_DISK_TIME and "..." not in step.notes[-1]:
                 held = [dict(step.after)[name] for name in ("a", "b", "inner.log")]
                 assert describe(held) == step.notes[-1]
 

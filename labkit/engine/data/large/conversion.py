@@ -18,6 +18,7 @@ from labkit.engine.data.definition import SCALARS, FrozenDict, shape_of
 from labkit.engine.data.large.alignment import align
 from labkit.engine.data.large.diffing import Differ, diff
 from labkit.engine.data.large.patch import ObjectPatch, Patch, applied
+from labkit.engine.data.large.versions import Series
 from labkit.engine.data.snapshots import Defaults, is_same
 
 # Their subclasses are left out, because those may convert in a way of their own.
@@ -115,6 +116,14 @@ def _named_keys(patch: Patch) -> list[Any]:
 
 class ToJson(_Converter):
     """Converts as `values.plain` does."""
+
+    def next_patch(self, patch: Patch, series: Series) -> Patch | None:
+        """Like `convert`, for the latest version of a series."""
+        if len(patch.splice) == 1 and not patch.edit and type(self._results[id(patch)]) is list:
+            ((start, count, items),) = patch.splice
+            if count != len(items):  # A log has grown. This saves rebuilding the old version.
+                return Patch(splice=((start, count, values.plain(items)),))
+        return self.convert(patch, series.latest)
 
     def _whole(self, value: Any) -> Any:
         return values.plain(value)

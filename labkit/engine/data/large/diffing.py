@@ -97,6 +97,8 @@ class Differ:
         known_old, alignment = self._known.get(id(new), (None, None))
         if alignment is not None and known_old is old:
             return refined(alignment, same)
+        if type(new) is list:  # Neither version changes, so neither needs a copy.
+            return align((old,), (new,), same)
         return align(columns_of(old, base), columns_of(new, base), same)
 
     def _sequence_patch(self, alignment: Alignment) -> Patch | None:

@@ -111,18 +111,13 @@ def _lazy_class(kind: type) -> type:
     return Lazy if kind is dict else type(kind.__name__, (kind, Lazy), members)
 
 
-def joined[D: dict[Any, Any]](kind: type[D], *dicts: dict[Any, Any]) -> D:
-    """Return the union of some dicts as an instance of a class, without rebuilding any value."""
-    for data in dicts:
-        if isinstance(data, Lazy):
-            break
-    else:
-        result = kind()
-        for data in dicts:
-            result.update(data)
+def joined[D: dict[Any, Any]](kind: type[D], first: dict[Any, Any], second: Any = ()) -> D:
+    """Return the union of two dicts as an instance of a class, without rebuilding any value."""
+    if not (isinstance(first, Lazy) or isinstance(second, Lazy)):
+        result = kind(first)
+        result.update(second)
         return result
-
-    lazy: Any = _lazy_class(kind)()
-    for data in dicts:
-        dict.update(lazy, dict.items(data))
-    return lazy  # type: ignore[no-any-return]
+    lazy: D = _lazy_class(kind)(dict.items(first))
+    if second:
+        dict.update(lazy, dict.items(second))
+    return lazy

@@ -256,9 +256,8 @@ def applied(value: Any, *patches: Patch) -> Any:
 
 @functools.lru_cache(maxsize=1024)
 def _patchable_layout(kind: type) -> Layout | None:
-    return (
-        None if is_constant(kind) or is_array(kind) or issubclass(kind, TEXTS) else layout_of(kind)
-    )
+    is_indivisible = is_constant(kind) or is_array(kind) or issubclass(kind, TEXTS)
+    return None if is_indivisible else layout_of(kind)
 
 
 # The layout of a class whose instances consist of items and attributes, or None for any other.

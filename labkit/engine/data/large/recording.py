@@ -19,8 +19,13 @@ from labkit.engine.data.values import plain_or_class_name
 # A patch takes longer to make and to read than a short value. So a value is recorded whole while it
 # has fewer bytes than this as JSON, and then until its versions have used up the budget.
 LARGE_BYTES = 512
-BUDGET_BYTES = 100_000
-_BYTES_PER_COPIED_VALUE = 8
+BUDGET_BYTES = 400_000
+# Copying an object's contents takes far longer than writing them, so they use up the budget sooner.
+_BYTES_PER_COPIED_VALUE = 16
+# Measuring a value can take longer than recording it. So its size stands for this many versions,
+# unless those would use up the budget.
+_VERSIONS_PER_MEASUREMENT = 8
+_BYTES_PER_EARLY_VALUE = 6  # Within the budget, this estimate of the values will do.
 # A patch of more than this share of a value takes much longer to make than the whole, and saves
 # little. One of `_MIN_PATCH_SIZE` values is always made.
 MAX_CHANGED_SHARE = 1 / 8
@@ -42,6 +47,7 @@ class Gauge:
     def __init__(self, count: Count):
         self.count = count
         self._spent: dict[str, int] = {}
+        self._unmeasured: dict[str, int] = {}  # how many more versions the last size stands for
         self._next_tries: dict[str, int] = {}
 
     def is_due(self, name: str, shown: Any, copied_count: int = 0) -> bool:
@@ -52,14 +58,24 @@ class Gauge:
             shown: The value's JSON data.
             copied_count: The values in its snapshot, which may have parts that are not shown.
         """
+        if unmeasured_count := self._unmeasured.get(name):
+            self._unmeasured[name] = unmeasured_count - 1
+            return False
         text = _as_text(shown)
         size = max(len(text), copied_count * _BYTES_PER_COPIED_VALUE)
         if size < LARGE_BYTES:
+            self._unmeasured[name] = _VERSIONS_PER_MEASUREMENT - 1
             return False
-        self.count(name, max(_values_in_text(text), copied_count))
-        spent = self._spent[name] = self._spent.get(name, 0) + size
-        is_first = spent == size  # It may never change again.
-        return spent >= max(BUDGET_BYTES, self._next_tries.get(name, 0)) and not is_first
+
+        spent = self._spent.get(name, 0)
+        is_early = spent + size * _VERSIONS_PER_MEASUREMENT < BUDGET_BYTES
+        version_count = _VERSIONS_PER_MEASUREMENT if is_early and spent else 1
+        self._unmeasured[name] = version_count - 1
+        self._spent[name] = spent + size * version_count
+        value_count = size // _BYTES_PER_EARLY_VALUE if is_early else _values_in_text(text)
+        self.count(name, max(value_count, copied_count) * version_count)
+        # A value that is recorded for the first time may never change again.
+        return spent > 0 and spent + size >= max(BUDGET_BYTES, self._next_tries.get(name, 0))
 
     def give_up(self, name: str, patch_count: int) -> None:
         """Note that patches have ended. Each time that they were of no use, wait twice as long."""
@@ -99,7 +115,7 @@ class LargeValue:
             patch = differ.patch(self._previous, stored)
             if patch.value is not UNSET:
                 return False
-            shown_patch = ToJson(differ).convert(patch, self._shown[name].latest) or Patch()
+            shown_patch = ToJson(differ).next_patch(patch, self._shown[name]) or Patch()
         except RecursionError:
             return False
         if not self._add_shown({name: shown_patch}, data):
@@ -217,12 +233,12 @@ class LargeAttribute(LargeValue):
             if name not in self._shown:
                 patches[name] = Patch(value=plain_or_class_name(value))
                 continue
-            old = self._shown[name].latest
-            is_class_name = type(old) is str and type(value) is not str
+            series = self._shown[name]
+            is_class_name = type(series.patches[0].value) is str and type(value) is not str
             if is_class_name or value is None or not self.follower.has_plain_copies:
-                patches[name] = diff(old, plain_or_class_name(value))
+                patches[name] = diff(series.latest, plain_or_class_name(value))
             elif (own_patch := own_patches.get(name)) is not None:
-                patches[name] = ToJson(differ).convert(own_patch, old)
+                patches[name] = ToJson(differ).next_patch(own_patch, series)
         return {name: patch for name, patch in patches.items() if patch is not None}
 
 
