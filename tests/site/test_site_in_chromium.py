@@ -147,6 +147,24 @@ def test_no_file_of_the_site_has_an_answer(host: Host) -> None:
     assert not leaks(files)
 
 
+LARGE_STORE = """
+import os, labkit
+class Store(Node):
+    def start(self):
+        self.data = {}
+        self.every(1, self.write)
+    def write(self):
+        self.data[f"key {len(self.data)}"] = self.now
+store = Cluster(Store, size=1)
+store.run(1000)
+store.trace.save("/tmp/store.jsonl")
+again = labkit.Trace.open("/tmp/store.jsonl")
+print(*(len(again.at(time).state["n1"]["data"]) for time in (1000, 500)), end=" ")
+print(again.digest() == store.trace.digest(), os.path.getsize("/tmp/store.jsonl") < 1e6)
+store.view()
+"""
+
+
 def start_from_the_landing_page(host: Host, page: Page) -> Workbench:
     lite = Workbench(page)
     lite.page.goto(host.url)
@@ -175,6 +193,7 @@ def test_a_learner_wins_challenges_and_is_told_what_a_browser_cannot_do(
     assert "json/decoder.py" in error_in_bytecode and "Expecting property" in error_in_bytecode
     pie = "import matplotlib.pyplot as plt\nwedges, texts = plt.pie([1])\nprint(6 * 7)"
     assert lite.run("village", pie).startswith("42")
+    assert lite.run("village", LARGE_STORE).startswith("1000 500 True True")
     endless = (
         "class Stuck(Node):\n    def start(self):\n        while True: pass\n\nCluster(Stuck, "
         "size=1).run(1)"

@@ -114,11 +114,12 @@ class DiskRecorder:
         exact = changes.copy()
         is_patched = False
         for name, (key, stored) in zip(list(data), changes.items(), strict=True):
-            if name in self._large:
-                if self._large[name].record_write(name, stored, data, exact, key):
+            if large := self._large.pop(name, None):  # An interrupt leaves it out.
+                if large.record_write(name, stored, data, exact, key):
+                    self._large[name] = large
                     is_patched = True
                     continue
-                self._gauge.give_up(name, self._large.pop(name).patch_count)
+                self._gauge.give_up(name, large.patch_count)
             shown = data[name] = plain(stored)
             if type(shown) in _SIZED_JSON_TYPES and self._gauge.is_due(name, shown):
                 self._begin_patches(name, stored, shown)

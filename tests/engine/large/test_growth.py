@@ -2,6 +2,7 @@
 
 import gc
 import inspect
+import itertools
 import json
 import sys
 from collections import OrderedDict, deque
@@ -160,6 +161,27 @@ def test_a_rule_that_changes_a_written_list_does_not_change_the_later_writes():
         if cluster.now % 64 < 3:
             Past.of(cluster.trace).disk["n1"]["log"].reverse()
     assert cluster.nodes["n1"].disk["log"] == list(range(1, 301))
+
+
+@pytest.mark.parametrize("count", [1, 20, 300, 3_000])
+def test_an_interrupted_reading_spoils_no_version(count):
+    trace = growth_loads.run("list", 400).trace
+    lines = itertools.count()
+
+    def interrupt(frame, event, argument):
+        if "large" in frame.f_code.co_filename and next(lines) == count:
+            raise KeyboardInterrupt
+        return interrupt
+
+    *_, last = events = list(trace.select("state", node="n1"))
+    sys.settrace(interrupt)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            last.data["data"]
+    finally:
+        sys.settrace(None)
+    log = [[f"k{number}", number] for number in range(400)]
+    assert all(event.data["data"] == log[:length] for length, event in [*enumerate(events)][::-1])
 
 
 def write_all(node, number):

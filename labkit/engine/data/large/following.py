@@ -39,7 +39,7 @@ _WORK_PER_REGION = 2  # Finding one takes about as long as copying this many ite
 
 
 class CannotFollow(RecursionError):
-    """The value contains itself, or its copy has failed. A `Copier` lets only this class pass."""
+    """The value contains itself, or a copy has failed. A `Copier` lets only this class pass."""
 
 
 class _Table:
@@ -91,6 +91,7 @@ class Follower(Copier, Snapshot):
     Attributes:
         known: How the long collections that the last update has copied differ from before.
         work: About how many objects and items the last update has copied.
+        is_intact: False while an update is in progress, and so for good if it was interrupted.
         has_plain_copies: Whether `plain` gives the same for a snapshot as for the value itself.
     """
 
@@ -100,6 +101,7 @@ class Follower(Copier, Snapshot):
         super().__init__(name, {}, None)
         self.known: dict[int, Known] = {}
         self.work = 0
+        self.is_intact = True
         self.has_plain_copies = True
         self._entries: dict[int, _Entry] = {}  # by the `id` of the original
         self._tables: dict[_Entry, _Table] = {}
@@ -120,11 +122,13 @@ class Follower(Copier, Snapshot):
         return len(self._entries) + sum(len(table.seen[0]) for table in self._tables.values())
 
     def is_current(self) -> bool:
+        if not self.is_intact:
+            return False
         self._changed = self._find_changed()
         return not self._changed
 
     def move_to(self, replacement: Any) -> bool:
-        return self._adopt(replacement) and self.is_current()
+        return self.is_intact and self._adopt(replacement) and self.is_current()
 
     def update(self, value: Any, earlier_copies: Mapping[int, Copy]) -> None:
         """Take the next snapshot. If this raises an exception, the follower is of no more use.
@@ -133,6 +137,9 @@ class Follower(Copier, Snapshot):
             value: The value, which may be another object than before.
             earlier_copies: The copies that the snapshot shares where they are still right.
         """
+        if not self.is_intact:
+            raise CannotFollow
+        self.is_intact = False
         self._adopt(value)
         changed = self._changed
         self._changed = []
@@ -155,6 +162,7 @@ class Follower(Copier, Snapshot):
         self._drop_unreachable()
         self._blocks.settle()
         self.earlier_copies = {}
+        self.is_intact = True
 
     def _adopt(self, value: Any) -> bool:
         """Let a collection that was built anew, as in `[*log, entry]`, take the old one's table."""

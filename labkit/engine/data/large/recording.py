@@ -206,6 +206,7 @@ class LargeAttribute(LargeValue):
         except Exception:  # It contains itself, or one of the program's methods has raised.
             return False
 
+        follower.is_intact = False  # After an interrupt, the two forms might be out of step.
         hidden_names = [name for name in self._shown if name not in shown_values]
         shown_data = dict.fromkeys(hidden_names)
         if not self._add_shown(shown_patches, shown_data):
@@ -215,6 +216,7 @@ class LargeAttribute(LargeValue):
             del self._shown[name]
         if patch is not None:
             exact[self._name] = self._add_own(follower.value, patch)
+        follower.is_intact = True
         return True
 
     def repeat_picture(self, data: dict[str, Any]) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import deque
+from operator import itemgetter
 from typing import Any
 
 from labkit.engine.data.definition import COLLECTIONS
@@ -39,10 +40,8 @@ class Series:
     def __init__(self, value: Any):
         value = with_outer_copies(value)
         self.patches = [Patch(value=value)]
-        self._draft = Draft(value)
-        self._drafted_index = 0
-        self._keyframes = [value]
-        self._keyframe_indices = [0]
+        self._keyframes = [(0, value)]  # each with its index
+        self._draft: tuple[int, Draft] | None = None  # It goes on from the last keyframe.
         self._rebuilt = [(0, value)]  # the versions from which reading goes on, in order
         self._lent_values: dict[int, Any] = {}
         # Another series, and the last version at which this one was found equal to it.
@@ -54,30 +53,33 @@ class Series:
         """The newest version. It is valid only until the next is added, and must not be changed.
 
         Raises:
-            BadPatch: A patch does not fit. The series is then of no more use.
+            BadPatch: A patch does not fit.
         """
-        self._draft_up_to(len(self.patches) - 1)
-        return self._draft.value
+        return self._draft_up_to(len(self.patches) - 1).value
 
     def add(self, patch: Patch) -> Version:
         """Add the next version."""
         self.patches.append(patch)
         return Version(self, len(self.patches) - 1)
 
-    def _draft_up_to(self, index: int) -> None:
+    def _draft_up_to(self, index: int) -> Draft:
         """Apply patches to the draft, and keep some of its versions as keyframes."""
-        while self._drafted_index < index:
-            self._drafted_index += 1
-            self._draft.apply(self.patches[self._drafted_index])
-            patch_count = self._drafted_index - self._keyframe_indices[-1]
-            if self._draft.copied <= patch_count * _KEYFRAME_VALUES_PER_PATCH:
-                keyframe = self._draft.value
-                if self._draft.has_objects:  # The draft knows nothing of their identities.
-                    patches = self.patches[self._keyframe_indices[-1] + 1 : self._drafted_index + 1]
-                    keyframe = applied(self._keyframes[-1], *patches)
-                self._keyframes.append(keyframe)
-                self._keyframe_indices.append(self._drafted_index)
-                self._draft = Draft(keyframe)
+        first, keyframe = self._keyframes[-1]
+        drafted, draft = self._draft or (first, Draft(keyframe))
+        self._draft = None  # An interrupt must not leave half of a patch applied.
+        while drafted < index:
+            drafted += 1
+            draft.apply(self.patches[drafted])
+            if draft.copied <= (drafted - first) * _KEYFRAME_VALUES_PER_PATCH:
+                if draft.has_objects:  # The draft knows nothing of their identities.
+                    keyframe = applied(keyframe, *self.patches[first + 1 : drafted + 1])
+                else:
+                    keyframe = draft.value
+                first = drafted
+                self._keyframes.append((first, keyframe))
+                draft = Draft(keyframe)
+        self._draft = (drafted, draft)
+        return draft
 
     def rebuild(self, index: int) -> Any:
         """Return a version from which others are made. So it must not be changed."""
@@ -91,17 +93,15 @@ class Series:
             return value
 
         self._draft_up_to(index)
-        keyframe = bisect_right(self._keyframe_indices, index) - 1
-        first = self._keyframe_indices[keyframe]
-        rebuilt[:] = [entry for entry in rebuilt[-_MAX_REBUILT:] if first <= entry[0] <= index]
-        start, value = rebuilt[-1] if rebuilt else (first, self._keyframes[keyframe])
+        keyframe = self._keyframes[bisect_right(self._keyframes, index, key=itemgetter(0)) - 1]
+        rebuilt = [entry for entry in rebuilt[-_MAX_REBUILT:] if keyframe[0] < entry[0] <= index]
+        self._rebuilt = rebuilt = rebuilt or [keyframe]
+        start, value = rebuilt[-1]
         # Each stop halves the distance. So reading backwards applies each patch only a few times.
         while start < index:
             stop = index - (index - start) // 2
             value = applied(value, *self.patches[start + 1 : stop + 1])
             start = stop
-            rebuilt.append((start, value))
-        if not rebuilt:
             rebuilt.append((start, value))
         return value
 
