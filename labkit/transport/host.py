@@ -14,7 +14,7 @@ import math
 import random
 import sys
 from collections.abc import Callable, Iterator
-from functools import cached_property, partial
+from functools import cached_property
 from itertools import count
 from typing import Any
 
@@ -345,7 +345,7 @@ class Host:
 
     @cached_property
     def _disk_recorder(self) -> DiskRecorder:
-        return DiskRecorder(partial(self.time.loop.recording_limit.count, self.id, True))
+        return DiskRecorder(self.time.loop.recording_limit.gauge(self.id, is_on_disk=True))
 
     def failed(self, process: ProcessHandle, error: BaseException) -> None:
         self.traceback = process.traceback

@@ -166,6 +166,6 @@ def _without(values: Any, names: set[str | None], omitted_series: set[Any]) -> A
 
 
 def _with_notice(data: dict[str, Any], notice: str) -> dict[str, Any]:
-    advice = 'To keep the whole run, save its trace: `trace.save("run.html")`.'
+    advice = 'To keep the whole run, call save("run.html") on its trace.'
     problems = [problem for problem in data["story"].get("problems", []) if problem != advice]
     return data | {"story": data["story"] | {"problems": [*problems, notice, advice]}}

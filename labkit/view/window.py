@@ -71,6 +71,7 @@ def story_after(story: dict[str, Any], offset: int, time: float) -> dict[str, An
     """Fit a story to a run that lacks `offset` events before a virtual time."""
     captions = [dict(caption) for caption in story["captions"] if caption["to"] > time]
     for caption in captions:
+        caption["from"] = max(caption["from"], time)  # The player begins with the first caption.
         if "seq" in caption:
             caption["seq"] = max(0, caption["seq"] - offset)
     drawings = without_first_events(story["drawings"], offset)

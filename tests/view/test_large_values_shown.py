@@ -269,7 +269,9 @@ def test_the_recording_of_a_live_view_takes_at_most_a_megabyte(loop):
     view = FakeView(run_of(str, replacing(20_000), 100), loop, speed=None)
     page = view.recording().fragment()
     assert 300_000 < len(page.encode()) <= 1_000_000
-    assert unpacked(page)["left_out"]["events"]
+    data = unpacked(page)
+    assert data["left_out"]["events"]
+    assert data["story"]["captions"][0]["from"] >= data["left_out"]["until"]
 
 
 def test_limited_messages_add_up_to_the_whole_run_and_story(loop, monkeypatch):

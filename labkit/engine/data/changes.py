@@ -16,7 +16,6 @@ from typing import Any, Literal
 from labkit.engine.data.large.lazy import Lazy, LazyJson, held_items, joined
 from labkit.engine.data.large.patch import ObjectPatch
 from labkit.engine.data.large.recording import (
-    Count,
     Gauge,
     LargeValue,
 )
@@ -87,14 +86,10 @@ class WithListTypes(dict[str, Any]):
 
 
 class DiskRecorder:
-    """Makes the data of the events about one machine's disk.
+    """Makes the data of the events about one machine's disk."""
 
-    Args:
-        count: Gets the JSON name of a large value's key, and how many values a version adds.
-    """
-
-    def __init__(self, count: Count):
-        self._gauge = Gauge(count)
+    def __init__(self, gauge: Gauge):
+        self._gauge = gauge
         self._large: dict[str, LargeValue] = {}
 
     def data(self, changes: dict[Any, Any]) -> Abbreviated:

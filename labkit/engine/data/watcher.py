@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 from labkit.engine.data.changes import abbreviated
 from labkit.engine.data.large.recording import (
     LARGE_BYTES,
-    Count,
     Gauge,
     LargeAttribute,
 )
@@ -55,8 +54,7 @@ class Watcher:
         node: The node.
         hidden: The ids of objects that are left out, whichever attribute refers to them.
         substitute: Returns what to record in place of a constant, such as a number.
-        count: Gets the name of a large attribute, and how many values a version of it adds to the
-            trace. Without it, all values are recorded whole.
+        gauge: Says which attributes are large. Without it, all values are recorded whole.
         inherited: The attributes that stand in for values of the node's class.
     """
 
@@ -65,11 +63,11 @@ class Watcher:
         node: Any,
         hidden: Container[int] = (),
         substitute: Callable[[Any], Any] | None = None,
-        count: Count | None = None,
+        gauge: Gauge | None = None,
         inherited: Mapping[str, Inherited] | None = None,
     ):
         self._node = node
-        self._gauge = None if count is None else Gauge(count)
+        self._gauge = gauge
         self._hidden = hidden
         self._substitute = substitute
         program: type = type(node)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.engine.data import handlers
 from labkit.engine.data.changes import merged, renamed
-from labkit.engine.data.large.recording import Count
+from labkit.engine.data.large.recording import Gauge
 from labkit.engine.data.part_messages import to_part, without_part
 from labkit.engine.data.watcher import Inherited, Watcher
 from labkit.engine.runtime.disk import Disk, split_off_part
@@ -41,10 +41,10 @@ class Parts(dict[str, "PartProcess"]):
         # attributes already are.
         self.node_object_ids: set[int] = set()
 
-    def watch(self, node: NodeProgram, count: Count) -> Watcher:
+    def watch(self, node: NodeProgram, gauge: Gauge) -> Watcher:
         """Give the new node or a new part what it inherits, and return its `Watcher`."""
         inherited = self._inherit(node) if self._inherit else None
-        return Watcher(node, self.node_object_ids, count=count, inherited=inherited)
+        return Watcher(node, self.node_object_ids, gauge=gauge, inherited=inherited)
 
     def add(self, part: PartProcess) -> None:
         """Register a part, so that it receives its messages and its state is traced."""
@@ -107,10 +107,8 @@ class PartProcess:
         self.node = program.__new__(program)
         self.node._labkit_connect(self)
         self.node.__dict__ = {}  # for faster attribute access, as in `Process`
-        self.watcher = main_process.parts.watch(self.node, self._count_recorded)
-
-    def _count_recorded(self, name: str, value_count: int) -> None:
-        self.main.count_recorded(f"{self.path}.{name}", value_count)
+        gauge = main_process.loop.recording_limit.gauge(self.id, part=self.path)
+        self.watcher = main_process.parts.watch(self.node, gauge)
 
     def send(self, to: str, msg: Any) -> None:
         """Send a message to the same part of another node."""

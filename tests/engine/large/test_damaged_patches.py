@@ -63,6 +63,8 @@ def test_a_patch_changes_the_previous_value(name, patch, expected, tmp_path):
         ("store", {"edit": [["c", {}]]}),
         ("store", {"before": [["c", ["a"]]]}),
         ("store", {"before": [["a", ["a"]]]}),
+        ("store", {"last": ["c"]}),
+        ("log", {"last": [0]}),
         ("store", {"splice": [[0, 0, []]]}),
         ("text", {"splice": [[0, 4, ""]]}),
         ("text", {"splice": [[0, 0, ["a"]]]}),

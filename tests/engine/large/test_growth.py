@@ -67,12 +67,24 @@ def rewrite_state(node, number):
     node.disk["state"] = (number, None, node._log)
 
 
+def post_to_room(node, number):
+    room = f"room {number * 7 % 4}"
+    node.data[room] = [*node.data.pop(room, []), {"text": f"message {number}"}]
+
+
+def post_and_sort(node, number):
+    node.data.setdefault(f"room {number * 7 % 4}", []).append({"number": number})
+    node.data = dict(sorted(node.data.items(), key=lambda room: -room[1][-1]["number"]))
+
+
 def share_table(node, number):
     node.data.add(f"k{number}", number)
     node.tables = [node.data]
 
 
 PROGRAMS = {
+    "latest room last": ticking(dict, post_to_room),
+    "latest room first": ticking(dict, post_and_sort),
     "shared object": ticking(growth_loads.Table, share_table),
     "tuple": ticking(tuple, assign(lambda log, number: (*log, (number, "x")))),
     "frozen": ticking(
@@ -127,6 +139,15 @@ def test_a_step_adds_little_to_the_memory_and_to_the_file(shape, tmp_path):
     # A whole version takes at least 8 bytes for each of its 400 items, in each of two forms.
     assert (bytes_in(cluster.trace) - before) / 50 < 4_000
     assert max(last_line_lengths(cluster.trace, tmp_path / "run.jsonl")) < 400
+
+
+def test_a_value_that_was_large_is_soon_patched_again_after_a_restart():
+    cluster = Cluster(PROGRAMS["tuple"], size=1)
+    cluster.run(400)
+    cluster.restart("n1")
+    cluster.run(70)
+    *_, event = cluster.trace.select("state")
+    assert isinstance(event.data, Lazy)
 
 
 def test_a_rule_that_changes_an_outer_collection_spoils_no_other_version(tmp_path):

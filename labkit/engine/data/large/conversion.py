@@ -92,8 +92,10 @@ class _Converter:
                 (keys[id(following_key)], tuple(keys[id(key)] for key in moved_keys))
                 for following_key, moved_keys in patch.before
             )
+        if patch.last:
+            result.last = tuple(keys[id(key)] for key in patch.last)
         if not patch.remove:
-            return result if result.edit or assigned else None
+            return result if result.edit or result.changes_keys() else None
         result.remove = tuple(keys[id(key)] for key in patch.remove)
         may_be_same = dict(assigned).keys() >= set(result.remove)
         return _unless_same(result, old) if may_be_same else result
@@ -111,7 +113,10 @@ def _is_record(value: Any) -> bool:
 
 
 def _named_keys(patch: Patch) -> list[Any]:
-    return [*patch.remove, *[key for key, _ in patch.edit + patch.set + patch.before]]
+    keys = [*patch.remove, *patch.last, *[key for key, _ in patch.edit + patch.set]]
+    for following_key, moved_keys in patch.before:
+        keys += (following_key, *moved_keys)
+    return keys
 
 
 class ToJson(_Converter):

@@ -75,7 +75,7 @@ class Differ:
             for name, value in new_attributes.items()
             if self._differ(old_attributes[name], value)
         )
-        changes = (items.edit, items.splice, items.remove, items.set, items.before)
+        changes = (items.edit, items.splice, items.remove, items.set, items.before, items.last)
         return ObjectPatch(UNSET, *changes, attributes=attributes, identity=identity_of(new))
 
     def _differ(self, old: Any, new: Any) -> bool:
@@ -130,28 +130,56 @@ class Differ:
     def _mapping_patch(self, alignment: Alignment) -> Patch | None:
         (old_keys, old_values) = alignment.old
         (keys, values) = alignment.new
+        removed: dict[Any, int] = {}
+        for old_start, old_stop, _, _ in alignment.regions:
+            removed.update(
+                zip(old_keys[old_start:old_stop], range(old_start, old_stop), strict=True)
+            )
+        pairs = list(alignment.reassigned)  # the old and the new index of keys that stay or move
+        added = []
+        before = []
+        last: list[Any] = []
+        for _, _, start, stop in alignment.regions:
+            pair_count = len(pairs)
+            for index in range(start, stop):
+                key = keys[index]
+                if key in removed and _is_same_key(old_keys[removed[key]], key):
+                    pairs.append((removed.pop(key), index))
+                else:
+                    added.append((key, values[index]))
+            if start < stop < len(keys):
+                before.append((keys[stop], tuple(keys[start:stop])))
+            elif len(pairs) > pair_count:
+                last = keys[start:stop]
+
+        edits, assigned = (
+            self._value_changes(pairs, old_values, alignment.new) if pairs else ((), ())
+        )
+        if keys and len(assigned) + len(added) == len(keys):
+            return None
+        return Patch(
+            edit=edits,
+            remove=tuple(removed),
+            set=(*assigned, *added),
+            before=tuple(before),
+            last=tuple(last),
+        )
+
+    def _value_changes(
+        self, pairs: list[tuple[int, int]], old_values: list[Any], new: Columns
+    ) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
+        """Return the edits and the assignments for keys that both versions of a mapping have."""
+        keys, values = new
         edits = []
         assigned = []
-        for old_index, index in alignment.reassigned:
+        for old_index, index in pairs:
             if self._differ(old_values[old_index], values[index]):
                 inner = self.patch(old_values[old_index], values[index])
                 if inner.value is UNSET:
                     edits.append((keys[index], inner))
                 else:
                     assigned.append((keys[index], inner.value))
-
-        removed = []
-        before = []
-        for old_start, old_stop, start, stop in alignment.regions:
-            removed += old_keys[old_start:old_stop]
-            assigned += zip(keys[start:stop], values[start:stop], strict=True)
-            if start < stop < len(keys):
-                before.append((keys[stop], tuple(keys[start:stop])))
-        if keys and len(assigned) == len(keys):
-            return None
-        return Patch(
-            edit=tuple(edits), remove=tuple(removed), set=tuple(assigned), before=tuple(before)
-        )
+        return tuple(edits), tuple(assigned)
 
 
 _UNPATCHED_TYPES = SCALARS - set(TEXTS)
@@ -179,7 +207,7 @@ def _have_same_settings(old: Any, new: Any) -> bool:
 
 def _is_same_key(old: Any, new: Any) -> bool:
     """Return whether no rule could tell two keys apart, and each finds the other's value."""
-    return is_same(old, new) and bool(old == new)
+    return old is new or (is_same(old, new) and bool(old == new))
 
 
 def _set_patch(alignment: Alignment) -> Patch | None:

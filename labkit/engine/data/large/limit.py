@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from operator import itemgetter
 
+from labkit.engine.data.large.recording import Gauge
 from labkit.errors import BudgetExceeded
 
 # A value takes up to about 40 bytes, so a run stops before these take 1 GB. A log of 10,000 Raft
@@ -17,7 +19,7 @@ class TooMuchRecorded(BudgetExceeded):
 
 
 class RecordingLimit:
-    """Counts what each large value has added to a trace.
+    """Counts what each large value has added to a trace, and stops the run at the limit.
 
     Args:
         defer: Schedules a call for the end of the present step. An exception in the middle of a
@@ -27,12 +29,18 @@ class RecordingLimit:
     def __init__(self, defer: Callable[[Callable[[], None]], None]):
         self._defer = defer
         self._counts: dict[tuple[str, bool, str], int] = {}
+        self._large_names: dict[tuple[str, bool, str], set[str]] = {}
         self._total = 0
         self._is_stopping = False
 
-    def count(self, node: str, is_on_disk: bool, name: str, value_count: int) -> None:
-        """Count the values of an attribute or a disk's key. Stop the run if there are too many."""
-        place = (node, is_on_disk, name)
+    def gauge(self, node: str, *, is_on_disk: bool = False, part: str = "") -> Gauge:
+        """Return what measures the values of a disk, or of one boot of a node or of its part."""
+        prefix = f"{part}." if part else ""
+        large_names = self._large_names.setdefault((node, is_on_disk, part), set())
+        return Gauge(partial(self._count, node, is_on_disk, prefix), large_names)
+
+    def _count(self, node: str, is_on_disk: bool, prefix: str, name: str, value_count: int) -> None:
+        place = (node, is_on_disk, prefix + name)
         self._counts[place] = self._counts.get(place, 0) + value_count
         self._total += value_count
         if self._total > MAX_RECORDED_VALUES and not self._is_stopping:

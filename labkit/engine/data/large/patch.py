@@ -44,8 +44,9 @@ class Patch(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True, gc=F
         remove: The keys that a mapping loses, or the items that a set does.
         set: The keys that a mapping assigns, with their values. New keys go to its end. A set's
             new items have the value None.
-        before: For the new keys that belong elsewhere, the old key that follows them, and those
-            keys.
+        before: For each row of keys that moves to the middle, the key that stays and follows it,
+            and that row.
+        last: The keys that then move to the end, in their order.
     """
 
     value: Any = UNSET
@@ -54,6 +55,11 @@ class Patch(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True, gc=F
     remove: tuple[Any, ...] = ()
     set: tuple[tuple[Any, Any], ...] = ()
     before: tuple[tuple[Any, tuple[Any, ...]], ...] = ()
+    last: tuple[Any, ...] = ()
+
+    def changes_keys(self) -> bool:
+        """Return whether it has any of the fields that only a mapping or a set can have."""
+        return bool(self.remove or self.set or self.before or self.last)
 
 
 class ObjectPatch(Patch):
@@ -93,7 +99,7 @@ class Draft:
 
     def _patched(self, value: Any, patch: Patch) -> Any:
         if patch.value is not UNSET:
-            if patch.edit or patch.splice or patch.remove or patch.set or patch.before:
+            if patch.edit or patch.splice or patch.changes_keys():
                 raise BadPatch("it has both a whole value and changes")
             return patch.value
 
@@ -144,7 +150,7 @@ class Draft:
             self._patch_dict(items, base, patch)
 
     def _patch_list(self, items: list[Any], patch: Patch) -> None:
-        if patch.remove or patch.set or patch.before:
+        if patch.changes_keys():
             raise BadPatch("it is a dict's, but the value is a list")
         length = list.__len__(items)
         for index, inner in patch.edit:
@@ -167,6 +173,8 @@ class Draft:
             base.__setitem__(items, key, item)
         if patch.before:
             _reorder(items, base, patch)
+        for key in patch.last:
+            base.__setitem__(items, key, base.pop(items, key))
 
 
 # The collections that are not changed in place, and those that stand in for them.
@@ -186,7 +194,7 @@ def _places(patch: Patch, length: int, kind: type) -> Iterable[tuple[slice, Any]
 
 
 def _patched_text(text: Any, patch: Patch) -> Any:
-    if patch.edit or patch.remove or patch.set or patch.before:
+    if patch.edit or patch.changes_keys():
         raise BadPatch("it is a collection's, but the value is a text")
     for place, inserted in _places(patch, len(text), type(text)):
         text = text[: place.start] + inserted + text[place.stop :]

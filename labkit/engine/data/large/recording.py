@@ -35,18 +35,23 @@ _COLLECTION_OVERHEAD = 4
 # Following a value has paid off once it has given this many patches.
 _WORTHWHILE_PATCHES = 8
 
-# Gets the name of a large value, and how many values its latest version adds to the trace.
 Count = Callable[[str, int], None]
 
 _encode_json = msgspec.json.Encoder().encode
 
 
 class Gauge:
-    """Measures the values that are recorded whole, and says when patches are worth a try."""
+    """Measures the values that are recorded whole, and says when patches are worth a try.
 
-    def __init__(self, count: Count):
+    Args:
+        count: Gets the name of a large value, and how many values a version adds to the trace.
+        large_names: The values that have used up their budget. It is shared with later boots.
+    """
+
+    def __init__(self, count: Count, large_names: set[str]):
         self.count = count
-        self._spent: dict[str, int] = {}
+        self._large_names = large_names
+        self._spent: dict[str, int] = dict.fromkeys(large_names, BUDGET_BYTES)
         self._unmeasured: dict[str, int] = {}  # how many more versions the last size stands for
         self._next_tries: dict[str, int] = {}
 
@@ -75,14 +80,17 @@ class Gauge:
         value_count = size // _BYTES_PER_EARLY_VALUE if is_early else _values_in_text(text)
         self.count(name, max(value_count, copied_count) * version_count)
         # A value that is recorded for the first time may never change again.
-        return spent > 0 and spent + size >= max(BUDGET_BYTES, self._next_tries.get(name, 0))
+        if spent == 0 or spent + size < max(BUDGET_BYTES, self._next_tries.get(name, 0)):
+            return False
+        self._large_names.add(name)
+        return True
 
     def give_up(self, name: str, patch_count: int) -> None:
         """Note that patches have ended. Each time that they were of no use, wait twice as long."""
         if patch_count < _WORTHWHILE_PATCHES:
             self._next_tries[name] = 2 * self._spent[name]
         else:
-            self._spent[name] = 1  # The value is known to change.
+            self._spent[name] = BUDGET_BYTES + 1
             self._next_tries[name] = 0
 
 

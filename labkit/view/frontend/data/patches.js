@@ -239,11 +239,7 @@ class Draft {
   /** Return the result. No further patch may be applied. */
   finish() {
     for (const [dict, keys] of this._keyOrders) {
-      for (const key of keys) {
-        const item = dict[key];
-        delete dict[key];
-        assign(dict, key, item);
-      }
+      for (const key of keys) moveToEnd(dict, key);
     }
     return this._value;
   }
@@ -295,7 +291,7 @@ class Draft {
    * @param {Values} dict
    * @param {Patch} patch
    */
-  _patchDict(dict, { remove = [], set = [], before = [] }) {
+  _patchDict(dict, { remove = [], set = [], before = [], last = [] }) {
     if (before.length && !this._keyOrders.has(dict)) this._keyOrders.set(dict, Object.keys(dict));
     const keys = this._keyOrders.get(dict);
 
@@ -303,15 +299,32 @@ class Draft {
       delete dict[key];
       keys?.splice(keys.indexOf(key), 1);
     }
-    const movedKeys = keys && new Set(before.flatMap(([, newKeys]) => newKeys));
     for (const [key, item] of set) {
-      if (keys && !Object.hasOwn(dict, key) && !movedKeys.has(key)) keys.push(key);
+      if (keys && !Object.hasOwn(dict, key)) keys.push(key);
       assign(dict, key, item);
     }
-    for (const [followingKey, newKeys] of before) {
-      replaceRange(keys, keys.indexOf(followingKey), 0, newKeys);
+    if (!keys) {
+      for (const key of last) moveToEnd(dict, key);
+      return;
     }
+    for (const key of [...before.flatMap(([, row]) => row), ...last]) {
+      keys.splice(keys.lastIndexOf(key), 1);
+    }
+    for (const [followingKey, row] of before) {
+      replaceRange(keys, keys.indexOf(followingKey), 0, row);
+    }
+    replaceRange(keys, keys.length, 0, last);
   }
+}
+
+/**
+ * @param {Values} dict
+ * @param {string} key
+ */
+function moveToEnd(dict, key) {
+  const item = dict[key];
+  delete dict[key];
+  assign(dict, key, item);
 }
 
 /**
