@@ -14,12 +14,12 @@ from dataclasses import dataclass, field
 import pytest
 
 from labkit import Cluster, Message, Node, Trace, on
-from labkit.engine.data.large import diffing, recording
 from labkit.engine.trace.descriptions import brief
 from labkit.view import Replay, assets, live
 from labkit.view.director import differences, short, story
 from labkit.view.director.differences import Numbered, changed_keys, is_same, told_apart
 from labkit.view.packing import NOT_RECORDED
+from tests.harness.patches import force_patches, record_whole
 from tests.view import story_runs
 from tests.view.test_live import FakeView
 
@@ -74,12 +74,6 @@ def run_of(initial, write, count, text=lambda: ""):
     return cluster
 
 
-def force_patches(monkeypatch):
-    monkeypatch.setattr(recording, "LARGE_BYTES", 0)
-    monkeypatch.setattr(recording, "BUDGET_BYTES", 0)
-    monkeypatch.setattr(diffing, "SMALL_SIZE", 0)
-
-
 def noise(seed, length):
     generator = random.Random(seed)
     return lambda: generator.randbytes(length // 2).hex()
@@ -108,7 +102,7 @@ def test_patches_do_not_change_a_story_or_its_still(name, monkeypatch):
         replay = Replay(restarted(name) if name in SHAPES else story_runs.run(name, seed=3))
         return replay.player_data()["story"], replay.still().svg
 
-    monkeypatch.setattr(recording, "BUDGET_BYTES", 10**12)
+    record_whole(monkeypatch)
     whole = shown()
     force_patches(monkeypatch)
     assert shown() == whole

@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 from labkit import Cluster, Node
-from labkit.engine.data.large import diffing, recording
 from labkit.engine.trace.patch_column import with_patch_column
 from labkit.engine.trace.trace import Trace
 from labkit.view.big_integers import with_big_integers
 from tests.harness.frontend import run_with_frontend
+from tests.harness.patches import force_patches
 
 pytestmark = pytest.mark.usefixtures("nodejs", "slow")
 
@@ -238,9 +238,7 @@ def live_messages(trace: Trace, have: int, rng: random.Random) -> list[dict[str,
 def test_patches_give_the_player_the_same_values_as_whole_copies(
     seed: int, has_integer_keys: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(recording, "LARGE_BYTES", 0)
-    monkeypatch.setattr(recording, "BUDGET_BYTES", 0)
-    monkeypatch.setattr(diffing, "SMALL_SIZE", 0)
+    force_patches(monkeypatch)
     if has_integer_keys:
         monkeypatch.setitem(globals(), "KEYS", [*KEYS, *range(20)])
     rng = random.Random(seed)
