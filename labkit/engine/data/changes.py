@@ -221,6 +221,8 @@ class NodeState(dict[str, Any]):
         return value
 
     def keys(self) -> Any:
+        if not isinstance(self, Lazy):
+            return super().keys()
         # `dict(state)` reads a `Lazy` dict by these keys, and must not fail because of a timer.
         names = (
             _ListedName(name) if type(value) is Opaque else name for name, value in held_items(self)

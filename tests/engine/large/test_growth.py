@@ -167,6 +167,26 @@ def test_a_rule_that_changes_an_outer_collection_spoils_no_other_version(tmp_pat
     assert len(opened.at(cluster.now).state["n1"]["data.rows"]) == 401
 
 
+@dataclass(eq=False)
+class Unhashable:
+    log: list
+    __hash__ = None
+
+
+def test_an_object_that_equals_only_itself_equals_another_reading_of_it():
+    def grow(node, number):
+        node.data.log.append(f"entry {number}")
+        node.disk["data"] = node.data
+
+    cluster = Cluster(ticking(lambda: Unhashable([]), grow), size=1)
+    cluster.run(400)
+    state = cluster.trace.at(350).state["n1"]
+    copied = dict(state)
+    assert all(cluster.trace.at(time).state["n1"] != copied for time in range(340, 350))
+    assert isinstance(state, Lazy)
+    assert state == copied
+
+
 def test_a_rule_can_copy_the_attributes_of_a_node_that_has_a_timer():
     state = growth_loads.run("raft", 150).trace.at(100).state["n1"]
     assert "election_timer" in state
@@ -252,6 +272,10 @@ def scramble(node, number):
     node.data = [(item * 31 + number) % 1009 for item in range(500)]
 
 
+def fill_and_flush(node, number):
+    node.data = list(range(number, number + 1_000)) if number % 2 else []
+
+
 def scramble_disk(node, number):
     node.disk["table"] = [(item * 31 + number) % 1009 for item in range(500)]
 
@@ -266,6 +290,7 @@ def low_limit(monkeypatch):
     ("change", "name"),
     [
         (scramble, "the attribute `data` of n1"),
+        (fill_and_flush, "the attribute `data` of n1"),
         (scramble_disk, "the key `table` on the disk of n1"),
     ],
 )

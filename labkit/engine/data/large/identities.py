@@ -26,7 +26,8 @@ class Identity:
         self.holder = weakref.ref(rebuilt)
 
 
-_identities: weakref.WeakKeyDictionary[Any, Identity] = weakref.WeakKeyDictionary()
+# By the `id` of a snapshot that exists. A weak dict would call the program's `__hash__`.
+_identities: dict[int, Identity] = {}
 
 
 def identity_of(snapshot: Any) -> Identity | None:
@@ -34,4 +35,7 @@ def identity_of(snapshot: Any) -> Identity | None:
     kind = type(snapshot)
     if not (compares_identity(kind) and kind.__weakrefoffset__):
         return None
-    return _identities.setdefault(snapshot, Identity(snapshot))
+    if id(snapshot) not in _identities:
+        _identities[id(snapshot)] = Identity(snapshot)
+        weakref.finalize(snapshot, _identities.pop, id(snapshot), None)
+    return _identities[id(snapshot)]

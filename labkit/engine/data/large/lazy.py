@@ -80,7 +80,7 @@ def _are_equal(first: Any, second: Any) -> bool:
         return True
     if type(first) is Version and type(second) is Version:
         return first.series.is_equal(first.number, second.series, second.number)
-    return bool(shared(first) == shared(second))
+    return bool(resolved(first) == resolved(second))
 
 
 def resolved(value: Any) -> Any:

@@ -25,6 +25,7 @@ _BYTES_PER_COPIED_VALUE = 16
 # Measuring a value can take longer than recording it. So its size stands for this many versions,
 # unless those would use up the budget.
 _VERSIONS_PER_MEASUREMENT = 8
+_GOLDEN_RATIO = (1 + 5**0.5) / 2  # Its multiples follow no period.
 _BYTES_PER_EARLY_VALUE = 6  # Within the budget, this estimate of the values will do.
 # A patch of more than this share of a value takes much longer to make than the whole, and saves
 # little. One of `_MIN_PATCH_SIZE` values is always made.
@@ -33,7 +34,7 @@ _MIN_PATCH_SIZE = 100
 # A list or a dict takes as much memory as this many further values.
 _COLLECTION_OVERHEAD = 4
 # Following a value has paid off once it has given this many patches.
-_WORTHWHILE_PATCHES = 8
+_WORTHWHILE_PATCHES = 4
 
 Count = Callable[[str, int], None]
 
@@ -53,6 +54,7 @@ class Gauge:
         self._large_names = large_names
         self._spent: dict[str, int] = dict.fromkeys(large_names, BUDGET_BYTES)
         self._unmeasured: dict[str, int] = {}  # how many more versions the last size stands for
+        self._phase = 0.0
         self._next_tries: dict[str, int] = {}
 
     def is_due(self, name: str, shown: Any, copied_count: int = 0) -> bool:
@@ -69,7 +71,10 @@ class Gauge:
         text = _as_text(shown)
         size = max(len(text), copied_count * _BYTES_PER_COPIED_VALUE)
         if size < LARGE_BYTES:
-            self._unmeasured[name] = _VERSIONS_PER_MEASUREMENT - 1
+            if name not in self._spent:
+                # The distance varies, so that a buffer is not measured only when it is empty.
+                self._phase = (self._phase + _GOLDEN_RATIO) % 1
+                self._unmeasured[name] = int(2 * _VERSIONS_PER_MEASUREMENT * self._phase)
             return False
 
         spent = self._spent.get(name, 0)

@@ -21,7 +21,7 @@ from labkit.engine.data.snapshots import attributes_of
 
 # A version is also kept whole, as a *keyframe*, once that takes no more than this many values for
 # each patch since the last keyframe. So memory grows with the number of patches, and rebuilding
-# any version takes time in proportion to its size.
+# a version takes a number of patches in proportion to its size.
 _KEYFRAME_VALUES_PER_PATCH = 8
 # Readers get the same object for any of this many versions, such as a step's `before` and `after`.
 _MAX_LENT_VALUES = 3
@@ -106,7 +106,7 @@ class Series:
         return value
 
     def lend(self, index: int) -> Any:
-        """Return a version for a reader, who can change its outer collections without harm."""
+        """Return a version for a reader. No other version is made from its outer list or dict."""
         lent = self._lent_values
         value = lent.pop(index) if index in lent else self._readers_copy(index)
         lent[index] = value
