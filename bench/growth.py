@@ -142,6 +142,7 @@ def _times(shape: str, write_count: int) -> list[float]:
 def measure_times(shapes: Sequence[str]) -> None:
     rows = []
     for shape in shapes:
+        print(f"Measuring {shape}", flush=True)
         rounds = [[_forked(_times, shape, count) for count in (100, 1_000)] for _ in range(ROUNDS)]
         small, large = (
             map(median, zip(*times, strict=True)) for times in zip(*rounds, strict=True)
