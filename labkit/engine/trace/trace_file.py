@@ -85,6 +85,8 @@ def read(path: str | Path) -> Trace:
             trace.causes.messages.update(_parse_causes(header))
             for line in file:
                 line_number += 1
+                if line.isspace():
+                    continue
                 values = event_of(line, patch_reader)
                 time = values[0]
                 if time < last_time:

@@ -47,6 +47,11 @@ def test_the_error_for_an_invalid_line_gives_its_number_and_the_problem(lines, l
         reopen([*whole[:4], line, *whole[5:]])
 
 
+def test_blank_lines_among_the_events_are_skipped(lines):
+    whole, reopen = lines
+    assert reopen([*whole[:3], " ", *whole[3:], "", ""]).digest() == reopen(whole).digest()
+
+
 def test_a_trace_of_a_newer_labkit_is_refused_with_advice(lines):
     whole, reopen = lines
     with pytest.raises(LabkitError, match=r"line 1: this trace has version 3.*update labkit"):
