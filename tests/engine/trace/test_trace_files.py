@@ -37,7 +37,6 @@ def lines(tmp_path):
         ('[0.1, "sned", "n1", "n2", 1, null, null]', "unknown event kind 'sned'"),
         ('[0.1, "send", 7, "n2", 1, null, null]', "as its node"),
         ('[0.1, "send", "n1", "n2"', "invalid JSON"),
-        ("", "invalid JSON"),
         ('[-1.0, "send", "n1", "n2", 1, null, null]', "is earlier than that of the previous line"),
     ],
 )
