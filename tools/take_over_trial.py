@@ -5,7 +5,10 @@ import json
 from bisect import bisect_right
 from typing import Any
 
+import msgspec
+
 from labkit.debugger.live import TIME_TOLERANCE, take_over
+from labkit.engine.data.large.transfer import Patches, PatchReader
 from labkit.errors import LabkitError
 from labkit.explore import Counterexample
 from labkit.view.scene import moment
@@ -31,6 +34,7 @@ class Reader:
         self._messages: list[dict[str, Any]] = []
         view.send = self._messages.append
         self.events: dict[str, list[Any]] = {}
+        self._patch_reader = PatchReader()
         self.story: dict[str, Any] = {}
         self.now = 0.0
         self.cursor: dict[str, Any] = {}
@@ -51,7 +55,12 @@ class Reader:
                 self.cursor = {"count": answer["count"], "time": answer["time"]}
             if answer["type"] != "events":
                 continue
-            for name, column in answer["columns"].items():
+            columns = dict(answer["columns"])
+            patches = columns.pop("patches", [None] * len(columns["data"]))
+            rows = (columns["kind"], columns["node"], columns["data"])
+            typed_patches = msgspec.convert(patches, list[Patches | None])
+            columns["data"] = list(map(self._patch_reader.join, *rows, typed_patches))
+            for name, column in columns.items():
                 self.events.setdefault(name, []).extend(column)
             self.story = self.story or answer["story"]
             self.now = answer["now"]

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from bench import growth_loads
-from labkit import BudgetExceeded, Cluster, Node, Trace
+from labkit import BudgetExceeded, Cluster, Node, Trace, on
 from labkit.checkers import Past
 from labkit.engine.data.large import limit
 from labkit.engine.data.large.lazy import Lazy
@@ -22,6 +22,8 @@ from labkit.errors import Unreadable
 from labkit.explore import SystemModel, explore
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
+from labkit.protocols.sessions import Put
+from tests.harness.patches import force_patches
 
 pytestmark = pytest.mark.usefixtures("slow")
 
@@ -185,6 +187,28 @@ def test_an_object_that_equals_only_itself_equals_another_reading_of_it():
     assert all(cluster.trace.at(time).state["n1"] != copied for time in range(340, 350))
     assert isinstance(state, Lazy)
     assert state == copied
+
+
+def test_a_large_value_shows_what_rules_cannot_read_as_a_whole_one_does(monkeypatch):
+    class Waiting(Node):
+        def start(self):
+            self.waiting = {}
+
+        @on(Put)
+        def put(self, msg, sender):
+            later = self.waiting[msg.key] = self.later()
+            return later
+
+    def digest():
+        cluster = Cluster(Waiting, size=1)
+        for number in range(30):
+            cluster.client(f"c{number}").invoke("n1", Put(f"k{number}", number))
+        cluster.run(1)
+        return cluster.trace.digest()
+
+    expected = digest()
+    force_patches(monkeypatch)
+    assert digest() == expected
 
 
 def test_a_rule_can_copy_the_attributes_of_a_node_that_has_a_timer():

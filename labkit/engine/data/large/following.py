@@ -20,6 +20,7 @@ from labkit.engine.data.large.alignment import Alignment, Columns, align
 from labkit.engine.data.large.blocks import Blocks, Watch
 from labkit.engine.data.large.diffing import SMALL_SIZE, Known, columns_of
 from labkit.engine.data.large.patch import length_of, shallow_copy, with_items
+from labkit.engine.data.opaque import Opaque
 from labkit.engine.data.snapshots import (
     Copier,
     Copy,
@@ -29,6 +30,7 @@ from labkit.engine.data.snapshots import (
     is_immutable,
     layout_of,
 )
+from labkit.engine.data.values import plain_or_class_name
 from labkit.engine.data.views import has_plain_items
 
 _MUTABLE_BASES = (list, dict, set, deque, OrderedDict, defaultdict)
@@ -229,6 +231,8 @@ class Follower(Copier, Snapshot):
         else:
             self._drop_table(entry)
             entry.snapshot = self.copy_anew(value)
+            if type(entry.snapshot) is Opaque and self.has_plain_copies:
+                self.has_plain_copies = plain_or_class_name(value) == repr(entry.snapshot)
             self._relink(entry, self._children)
             if self.views:
                 entry.watch = self._blocks.watch(entry, value, self.views)
