@@ -433,4 +433,5 @@ exercise = Exercise(
         ),
         Adversary(2.5, MODEL, adversary, FENCING_RULES, runs=574, strict_runs=21),
     ),
+    protocol="lease_lock",
 )

@@ -354,4 +354,5 @@ exercise = Exercise(
             strict_runs=21,
         ),
     ),
+    protocol="causal_delivery",
 )

@@ -7,11 +7,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from labkit.authoring.parts import Part
+from labkit.authoring.parts import Part, copy_part
 from labkit.cluster import Cluster
 from labkit.engine.trace.trace import Trace
 from labkit.explore.shrinking.shrinker import SHRINKING_BUDGET
 from labkit.view.director import Focus
+from labkit.view.director.protocols import check_protocol
 
 
 @dataclass(frozen=True)
@@ -93,6 +94,10 @@ class StepCheck:
             carries no points.
         focus: How the replay of a passing run is drawn. Without one, a run is replayed only if its
             trace has a mark.
+        protocol: The protocol whose captions its runs get, such as "raft", or a list of protocols.
+
+    Raises:
+        LabkitError: The protocol is unknown.
     """
 
     name: str
@@ -104,3 +109,10 @@ class StepCheck:
     repairs: Repair | None = None
     needs_servers: bool = False
     focus: Focus | None = None
+    protocol: str | Sequence[str] = ()
+
+    def __post_init__(self) -> None:
+        check_protocol(self.protocol)
+        if self.protocol and isinstance(self.judged, Part):
+            part = copy_part(self.judged, protocol=self.protocol)
+            object.__setattr__(self, "judged", part)  # the class is frozen

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import importlib
 import sys
-from functools import lru_cache
+from collections.abc import Collection
+from functools import cache, lru_cache
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -39,14 +40,20 @@ def debug_function() -> Any:
     return importlib.import_module("labkit.debugger").debug
 
 
-def _protocol_captions() -> list[ModuleType]:
-    """Import the module `captions` of each protocol package that has one."""
-    packages = sorted(file.parent.name for file in PROTOCOLS.glob("*/captions.py"))
-    return [importlib.import_module(f"labkit.protocols.{name}.captions") for name in packages]
+@cache
+def protocol_names() -> tuple[str, ...]:
+    """Return the names that `protocol` accepts: those of the packages that have captions."""
+    return tuple(sorted(file.parent.name for file in PROTOCOLS.glob("*/captions.py")))
+
+
+def protocol_captions(protocols: Collection[str]) -> list[ModuleType]:
+    """Import the module `captions` of each of these protocols, and skip an unknown name."""
+    names = [name for name in protocol_names() if name in protocols]
+    return [importlib.import_module(f"labkit.protocols.{name}.captions") for name in names]
 
 
 def caption_modules() -> tuple[list[ModuleType], list[str]]:
-    """Import every `captions.py`: first those of the current course, then those of the protocols.
+    """Import every `captions.py` of the current course.
 
     Returns:
         The modules, and a message for each one that could not be imported.
@@ -54,9 +61,9 @@ def caption_modules() -> tuple[list[ModuleType], list[str]]:
     try:
         course = find_course()
     except CourseError as error:
-        return _protocol_captions(), [f"The course's captions are not available. {error}"]
+        return [], [f"The course's captions are not available. {error}"]
     if course is None:
-        return _protocol_captions(), []
+        return [], []
 
     modules = []
     problems = []
@@ -66,7 +73,7 @@ def caption_modules() -> tuple[list[ModuleType], list[str]]:
                 modules.append(import_file(owner, "captions"))
             except CourseError as error:
                 problems.append(str(error))
-    return [*modules, *_protocol_captions()], problems
+    return modules, problems
 
 
 # In JupyterLite, looking into every folder for every animation takes over a second. Elsewhere

@@ -7,10 +7,11 @@ is shown beside the picture, and the other entries still apply.
 from __future__ import annotations
 
 import difflib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit.engine.trace.descriptions import brief
+from labkit.engine.trace.trace import Trace
 
 MAX_SHOWN = 4  # a card has no room for more tables side by side
 MAX_KEY_LENGTH = 30  # of an unknown key, as a notice quotes it
@@ -22,6 +23,7 @@ EXPECTED_VALUES = {
     "arrows": 'the name of a public attribute, such as "parent", or a list of such names',
     "role": 'the name of one public attribute, such as "raft.role"',
     "part": 'the name of a part, such as "raft"',
+    "protocol": 'the name of a protocol, such as "raft", or a list of such names',
     "says": (
         'a dict such as {"rallies": "{} has won {} rallies."}, with at most two placeholders {} '
         "in a sentence: for the node and for the new value"
@@ -39,7 +41,7 @@ def is_valid(key: str, value: Any) -> bool:
     """Return whether a value fits a key of `drawn`, as `EXPECTED_VALUES` describes it."""
     if key == "show":
         return _is_list_of_names(value) and len(value) <= MAX_SHOWN
-    if key == "arrows":
+    if key in ("arrows", "protocol"):
         return isinstance(value, str) or _is_list_of_names(value)
     if key == "says":
         return (
@@ -50,8 +52,35 @@ def is_valid(key: str, value: Any) -> bool:
     return _is_public_attribute(value)
 
 
-def _read_drawn(program: type) -> dict[str, Any]:
+def declared_drawn(program: type) -> Any:
+    """Return a class's unchecked `drawn`, or None. It keeps the protocol of a base class."""
     drawn = getattr(program, "drawn", None)
+    if not isinstance(drawn, dict):
+        return drawn
+    for base in program.__mro__:
+        inherited = vars(base).get("drawn")
+        if isinstance(inherited, dict) and "protocol" in inherited:
+            return {"protocol": inherited["protocol"]} | drawn
+    return drawn
+
+
+def as_names(value: str | Sequence[str]) -> Sequence[str]:
+    """Return one name, or several, as a sequence."""
+    return [value] if isinstance(value, str) else value
+
+
+def name_protocol(trace: Trace, protocol: str | Sequence[str]) -> None:
+    """Record that a run's nodes follow these protocols, besides those that their classes name."""
+    if not protocol:
+        return
+    for id in trace.nodes:
+        drawn = trace.drawn.get(id, {})
+        names = dict.fromkeys([*as_names(drawn.get("protocol", ())), *as_names(protocol)])
+        trace.drawn[id] = drawn | {"protocol": list(names)}
+
+
+def _read_drawn(program: type) -> dict[str, Any]:
+    drawn = declared_drawn(program)
     place = f"{program.__name__}.drawn"
     if drawn is None:
         return {}
@@ -75,7 +104,7 @@ def _mistake(key: str, value: Any) -> str | None:
         return None if is_valid(key, value) else f"it must be {EXPECTED_VALUES[key]}."
     if similar_keys := difflib.get_close_matches(key, EXPECTED_VALUES, n=1):
         return f'there is no such key. Did you mean "{similar_keys[0]}"?'
-    return 'there is no such key. Remove it, or use "watch", "show" or "arrows".'
+    return 'there is no such key. Remove it, or use "watch", "show", "arrows" or "protocol".'
 
 
 def _is_list_of_names(value: Any) -> bool:

@@ -7,7 +7,8 @@ Each protocol is a package with the same file names:
 - `invariants.py`: the properties that a unit or a lab checks, and `diagnose.py` for their hints.
   They must not import `nodes`, because labs use them where the grader hides that module.
 - `captions.py`: what the animation says about such nodes, where the default captions are not
-  enough. They also apply to a learner's own version of the protocol.
+  enough. A run gets them if it names the package, as in `drawn = {"protocol": "raft"}`. The
+  reference nodes do that, and a learner's own version of the protocol can do it too.
 
 The protocols are public, so a lab refuses a program that imports them. The wheel in a handout's zip
 has a protocol's `nodes` only if the course uses them. So no protocol may import another's nodes,

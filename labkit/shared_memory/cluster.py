@@ -52,7 +52,10 @@ class Memory(Node):
         [True, False]
     """
 
-    drawn = {"show": []}  # its narrator draws the objects instead
+    drawn = {
+        "protocol": ["shared_objects", "mutual_exclusion"],
+        "show": [],
+    }  # its narrator draws the objects instead
 
     # A cluster instantiates its nodes itself, so `_memory_class` sets these in a subclass.
     _program: ClassVar[type[Process]]

@@ -19,6 +19,7 @@ from labkit.authoring.step_check import StepCheck
 from labkit.authoring.task_sharing import TaskWatch
 from labkit.catalog import CourseError, Unit, current_course, import_file
 from labkit.catalog.cells import unwritten
+from labkit.cluster.drawn import name_protocol
 from labkit.course.files import sealed
 from labkit.course.files.unit_files import units_to_search
 from labkit.course.files.versions import lab_version
@@ -431,16 +432,26 @@ def _call(check: StepCheck, judged: Callable[..., Any], program: UnitProgram) ->
     except Exception as error:
         message = explain_exception(error, program)
         if counterexample := counterexample_in(error):
+            _name_protocol_of_failure(counterexample, check)
             last_failure.remember(counterexample, check.name)
             return StepVerdict(message, wrong=True, counterexample=counterexample)
         failing_trace = failing_trace_of(error)
         if failing_trace is not None:
+            name_protocol(failing_trace, check.protocol)
             failing_trace.mark(len(failing_trace) - 1, message)
         return StepVerdict(message, wrong=True, picture=_folded_replay(failing_trace, None))
     if isinstance(feedback, str):
         return StepVerdict(feedback, passed=True)
     message, trace = feedback
+    name_protocol(trace, check.protocol)
     return StepVerdict(message, passed=True, picture=_folded_replay(trace, check.focus))
+
+
+def _name_protocol_of_failure(counterexample: Counterexample, check: StepCheck) -> None:
+    """Give the step's protocol to a failing run that its function has made, and to its picture."""
+    if check.protocol:
+        name_protocol(counterexample.trace, check.protocol)
+        counterexample.picture["drawn"] = counterexample.trace.drawn
 
 
 def _simulate(

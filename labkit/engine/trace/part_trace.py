@@ -22,6 +22,11 @@ def of_part(trace: Trace, part: str) -> Trace:
     part_trace.programs = trace.programs
     part_trace.form = trace.form
     part_trace.fifo = trace.fifo
+    part_trace.drawn = {
+        id: {"protocol": drawn["protocol"]}
+        for id, drawn in trace.drawn.items()
+        if drawn.get("part") == part and "protocol" in drawn
+    }
     part_trace.causes.messages = dict(trace.causes.messages)
 
     projection = _Projection(f"{part}.")

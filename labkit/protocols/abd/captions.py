@@ -14,7 +14,6 @@ from labkit.view.director import (
     SendRecord,
     labels_only,
     short,
-    spellings,
 )
 
 
@@ -23,7 +22,6 @@ class RegisterNarrator(Narrator):
 
     names = {"value": ("registers", "value"), "tag": ("registers", "tag", "timestamp")}
     needs = ("value", "tag")
-    fields = {"Update": ("tag",), spellings("Update", "Store", "Propagate", "Reported"): ("tag",)}
     minor = ("pending", "operation")
     tells_clients = True
     holds = "value"
@@ -117,8 +115,6 @@ def _describe_write(message: Mapping[str, Any]) -> str:
 
 class QuorumClientNarrator(Narrator):
     """Clients that query servers for their versions of a key, and send them newer ones."""
-
-    fields = {"Query|Update|Copy": ("key", "number|version")}
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return self._is_copy(message) or self._is_query(message)

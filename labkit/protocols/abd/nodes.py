@@ -79,7 +79,7 @@ class Register(Node):
     Values are ordered by their tags. A tag is a pair of a sequence number and the writer's id.
     """
 
-    drawn = {"show": ["registers"]}
+    drawn = {"protocol": "abd", "show": ["registers"]}
     RESEND = 0.1  # seconds until a request is sent again; None sends it once, as in the papers
 
     def start(self):

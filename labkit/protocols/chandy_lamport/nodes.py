@@ -71,7 +71,7 @@ class Branch(Fifo):
     `snapshots` holds the completed snapshots that it initiated, with each branch's report.
     """
 
-    drawn = {"show": ["recorded"]}
+    drawn = {"protocol": "chandy_lamport", "show": ["recorded"]}
     OPENING = 100  # the money of each branch at the start
     PAUSE = (0.0, 0.05)  # seconds between two transfers
 

@@ -12,7 +12,6 @@ from labkit.view.director import (
     Phrase,
     labels_only,
     short,
-    spellings,
 )
 
 
@@ -22,7 +21,6 @@ class ReplicaNarrator(Narrator):
     names = {"payload": ("payload",), "value": ("value",)}
     needs = ("payload", "value")
     types = {"payload": dict}
-    fields = {spellings("State", "Merge", "Gossip", "Sync"): ("payload|state",)}
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.flight is None or self.change(step, "payload") is None:

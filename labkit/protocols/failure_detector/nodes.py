@@ -19,7 +19,7 @@ class Alive(Message):
 class FixedTimeout(Node):
     """Suspects a peer after `TIMEOUT` seconds of silence, and trusts it again after a heartbeat."""
 
-    drawn = {"show": []}
+    drawn = {"protocol": "failure_detector", "show": []}
     INTERVAL = 0.1  # seconds between two heartbeats
     TIMEOUT = 0.25  # the initial timeout for each peer, in seconds: one lost heartbeat is tolerated
     INCREMENT = 0.0  # seconds by which a timeout grows when it has proved too short

@@ -29,7 +29,7 @@ class Gossip(Node):
 
     ROUND = 0.1  # seconds
     FANOUT = 1  # nodes that it tells in each round
-    drawn = {"watch": "rumours"}
+    drawn = {"protocol": "gossip", "watch": "rumours"}
 
     def start(self):
         self.rumours = set()

@@ -106,7 +106,7 @@ class Stored(Message):
 class LockServer(Node):
     """Grants the lock to one worker at a time, until it is released or the lease is over."""
 
-    drawn = {"show": ["holder", "token"]}
+    drawn = {"protocol": "lease_lock", "show": ["holder", "token"]}
 
     def start(self):
         """Load the last token from stable storage, so that none is issued twice.
@@ -155,7 +155,7 @@ class Worker(Node):
     The node with the lowest id must be the lock server, and the next one the storage.
     """
 
-    drawn = {"show": ["holding", "token"]}
+    drawn = {"protocol": "lease_lock", "show": ["holding", "token"]}
     RESEND = 0.1  # seconds between two retransmissions
     ACQUIRE_TIMEOUT = 0.6  # seconds to wait for the lock before the client is refused
 

@@ -93,7 +93,7 @@ class Chosen(Message):
 class MultiPaxos(Node):
     """A server: proposer, acceptor and learner of every instance. Indexes count from 1."""
 
-    drawn = {"show": ["log"]}
+    drawn = {"protocol": ["multi_paxos", "paxos"], "show": ["log"]}
     HEARTBEAT = 0.050  # seconds between two heartbeats of the leader
     # Seconds without a heartbeat after which a server tries to lead. The time is random, so that
     # two proposers rarely keep outbidding each other.

@@ -26,6 +26,8 @@ class Reply(Message):
 class Server(Node):
     """A server, whose clock is taken to be right."""
 
+    drawn = {"protocol": "ntp"}
+
     WORK = 0.0  # seconds between a request and its answer
 
     @on(Request)
@@ -46,7 +48,7 @@ class Client(Node):
         delay: The round-trip time of the sample that the offset comes from, in seconds.
     """
 
-    drawn = {"show": []}
+    drawn = {"protocol": "ntp", "show": []}
     SERVER = "n1"
     POLL = 0.5  # seconds; in practice 64 to 1024
     STAGES = 8  # samples in the clock filter

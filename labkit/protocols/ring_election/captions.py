@@ -14,7 +14,6 @@ from labkit.view.director import (
     RunState,
     SendRecord,
     labels_only,
-    spellings,
 )
 
 
@@ -24,7 +23,6 @@ class RingElectionNarrator(Narrator):
     names = {"role": ("role", "state"), "leader": ("leader",), "number": ("number", "uid")}
     needs = ("role", "leader", "number")
     types = {"number": int | None}
-    fields = {spellings("Election", "Elect", "Elected"): ()}
     minor = ("participant",)
     watch = "number"
 

@@ -23,7 +23,6 @@ class ShardGroupNarrator(Narrator):
     names = {"owns": ("owns",), "config": ("config",)}
     needs = ("owns", "config")
     types = {"owns": list[int]}
-    fields = {"Transact": ("commands",), "Prepare": ("transaction",), "Outcome": ("committed",)}
     tells_clients = True  # to suppress their default captions
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:

@@ -27,7 +27,6 @@ _OPERATION = re.compile(r"(?P<object>.+)\.(?P<method>\w+)\((?P<arguments>.*)\)$"
 class SharedMemoryNarrator(Narrator):
     """Processes, and the node that executes their operations on shared memory one at a time."""
 
-    fields = {"Access|Read|Write": ("op", "step"), "TestAndSet": ()}
     minor = ("next", "phase")
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:

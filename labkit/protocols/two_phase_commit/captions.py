@@ -20,7 +20,6 @@ from labkit.view.director import (
     cell_records,
     labels_only,
     short,
-    spellings,
 )
 from labkit.view.director.differences import changed_keys
 
@@ -60,9 +59,6 @@ class TwoPhaseCommitNarrator(Narrator):
         "votes": ("votes",),
     }
     needs = ("log", "decision")
-    fields = {
-        spellings("Prepare|CanCommit|Vote|Decision|Commit|Abort"): ("(?i)trans.*|tx.*|tid|xid",)
-    }
     minor = ("last", "unacknowledged", "writes")
     tells_clients = True
     holds = "decision"
@@ -269,13 +265,6 @@ class BankTransferNarrator(Narrator):
     names = {"accounts": ("accounts",), "in_doubt": ("in_doubt",)}
     needs = ("accounts", "in_doubt")
     minor = ("voting", "committed")  # the coordinator's tally shows more than these
-    fields = {
-        "Prepare": ("transaction", "changes"),
-        "Vote": ("transaction", "yes"),
-        "Decision": ("transaction", "commit"),
-        "DecisionRequest": ("transaction",),
-        "Outcome": ("committed",),
-    }
     tells_clients = True
 
     def __init__(self, run: RunState):

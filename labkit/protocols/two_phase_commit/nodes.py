@@ -63,7 +63,7 @@ class DecisionRequest(Message):
 class Coordinator(Node):
     """The transaction manager. All its peers are participants."""
 
-    drawn = {"show": ["log"]}
+    drawn = {"protocol": "two_phase_commit", "show": ["log"]}
     TIMEOUT = 0.3  # seconds to wait for votes
     RESEND = 0.1  # seconds between two attempts to tell a decision to commit
 
@@ -172,7 +172,7 @@ class Participant(Node):
     It votes No if another transaction that is not decided yet writes the same key.
     """
 
-    drawn = {"show": ["log", "store"]}
+    drawn = {"protocol": "two_phase_commit", "show": ["log", "store"]}
     ASK = (0.1, 0.3)  # the range of seconds that it waits before each request for a decision
 
     def start(self):

@@ -1,8 +1,8 @@
 """The director turns a trace into a story: timed captions, grouped into chapters.
 
 It reads a run step by step and asks the narrators for captions. They are found in the `captions.py`
-of each reference protocol and of the current course's units and labs; `DefaultNarrator` covers all
-other programs. docs/captions.md explains how to write one.
+of each protocol that the run names, and of the current course's units and labs. `DefaultNarrator`
+covers all other programs. docs/captions.md explains how to write one.
 
 `holdings` chooses what a card shows by default, and `tables` lines that up across the replicas. To
 add a kind of element, follow `Gauge` through these files of `labkit/view/`:

@@ -138,6 +138,8 @@ class Clone(Message):
 class Machine(Node):
     """The base class of the master, the chunk servers and the coordinator of MapReduce."""
 
+    drawn = {"protocol": "gfs"}
+
     async def ask(self, server, msg, timeout=RPC_TIMEOUT):
         """Call `server` and return its reply; None after an error or `timeout` seconds."""
         try:

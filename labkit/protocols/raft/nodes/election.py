@@ -39,7 +39,7 @@ class Appended(Message):
 class RaftElection(Node):
     """A server of a Raft cluster. It is a follower, a candidate or the leader of its term."""
 
-    drawn = {"show": []}
+    drawn = {"protocol": "raft", "show": []}
 
     # In seconds. Each timeout is drawn anew, so that split votes are rare (sections 5.2 and 9.3).
     ELECTION_TIMEOUT = (0.150, 0.300)

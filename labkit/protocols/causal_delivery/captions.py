@@ -56,7 +56,7 @@ class CausalDeliveryNarrator(Narrator):
     """Nodes that deliver a message only after its causes."""
 
     names = {
-        "delivered": ("delivered", "shown", "log"),
+        "delivered": ("delivered", "shown"),
         "delayed": ("delayed", "held", "pending", "buffer", "waiting"),
     }
     needs = ("delivered",)
@@ -64,10 +64,6 @@ class CausalDeliveryNarrator(Narrator):
     minor = ("vt", "store", "relations")
     one_way = ("Say",)
     holds = "delivered"
-    fields = {"Said": (), "Stamped": ()}
-
-    def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
-        return ("delivered" in attributes or "shown" in attributes) and "role" not in attributes
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "“Here is what I have”" if message["$"].lower() == "have" else None

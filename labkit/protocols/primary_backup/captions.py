@@ -14,7 +14,6 @@ from labkit.view.director import (
     duration,
     labels_only,
     short,
-    spellings,
     write_operator,
 )
 
@@ -29,7 +28,6 @@ class ViewServiceNarrator(Narrator):
     }
     needs = ("primary", "backup", "number")
     types = {"primary": str | None, "backup": str | None}
-    fields = {spellings("View", "GetView"): (), spellings("Ping"): ("view",)}
     minor = ("acknowledged", "members", "boots", "heard", "asked", "boot", "number")
     watch = "primary"
 
@@ -77,7 +75,6 @@ class PrimaryBackupNarrator(Narrator):
         "store": ("store", "data", "value"),
     }
     needs = ("role", "backup", "view")
-    fields = ViewServiceNarrator.fields
     holds = "store"
 
     def wants(self, message: Mapping[str, Any]) -> bool:

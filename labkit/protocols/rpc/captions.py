@@ -23,7 +23,6 @@ class RpcNarrator(Narrator):
 
     names = {"data": ("store.data",), "number": ("number",)}
     needs = ("data",)
-    fields = {"Request": ("number",)}
     minor = ("store.answers", "store.done", "number", "waiting")
     holds = "data"
     watch = "number"

@@ -37,7 +37,6 @@ class ShardControllerNarrator(Narrator):
     needs = ("configs",)
     types = {"configs": list | dict}
     minor = ("configs",)  # too long for a cell, and the servers show their shards
-    fields = {"GetConfig": (), "Config": ()}
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         configs = self.get(node, "configs", attributes)
@@ -98,7 +97,6 @@ class ShardServerNarrator(Narrator):
     # The keys must be shard numbers, which JSON has turned into strings.
     types = {"stores": dict[Annotated[str, Meta(pattern=r"^\d+$")], Any]}
     minor = ("config", "state", "before", "copies", "thanks", "asked")
-    fields = {"GetConfig": (), "Config": ()}
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         stores = self.get(node, "stores", state)

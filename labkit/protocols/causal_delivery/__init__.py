@@ -1,0 +1,1 @@
+"""Captions for causal broadcast, which students implement themselves."""

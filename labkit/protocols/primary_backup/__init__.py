@@ -1,0 +1,1 @@
+"""Captions for primary-backup replication, which students implement themselves."""

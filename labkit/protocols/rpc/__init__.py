@@ -1,0 +1,1 @@
+"""Captions for remote calls with retries, which students implement themselves."""

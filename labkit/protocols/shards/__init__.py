@@ -1,0 +1,1 @@
+"""Captions for a store whose shards move, which students implement themselves."""
