@@ -1,5 +1,5 @@
-"""Programs that use familiar names for other things still get captions, and no narrator warns
-(warnings are errors).
+"""Programs that name a protocol, but use its names for other things, still get captions, and no
+narrator warns (warnings are errors).
 """
 
 import random
@@ -7,7 +7,7 @@ import random
 import pytest
 
 from labkit.engine.trace.trace import Trace
-from labkit.view.director import Narrator, narrators, say, story
+from labkit.view.director import Focus, Narrator, narrators, say, story
 from tests.harness.audit import in_audit
 
 NAMES = sorted(
@@ -17,7 +17,7 @@ NAMES = sorted(
 MESSAGES = (
     "RequestVote", "Vote", "Prepare", "Promise", "Accept", "Accepted", "Request", "Reply",
     "Response", "Marker", "Store", "Value", "Update", "Copy", "Forward", "Write", "Push",
-    "Garbage", "Decision", "Transact", "Result",
+    "Garbage", "Decision", "Transact", "Result", "Outcome", "DecisionRequest", "Transfer", "Done",
 )  # fmt: skip
 FIELDS = (
     "term",
@@ -35,6 +35,9 @@ FIELDS = (
     "amount",
     "command",
     "request",
+    "accepted",
+    "changes",
+    "slot",
 )
 VALUES = (
     None,
@@ -107,7 +110,8 @@ def odd_run(kind: type[Narrator], seed: int) -> Trace:
 def test_unusual_attribute_values_still_give_a_valid_story(kind, seeds):
     for seed in seeds:
         trace = odd_run(kind, seed)
-        captions = story(trace)["captions"]
+        protocol = kind.__module__.split(".")[-2]
+        captions = story(trace, Focus(protocol=protocol))["captions"]
         assert captions and captions[-1]["to"] >= trace.now
         assert all(
             say(caption["words"]) and isinstance(say(caption.get("why", ())), str)

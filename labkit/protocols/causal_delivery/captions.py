@@ -100,7 +100,7 @@ class CausalDeliveryNarrator(Narrator):
             why: Phrase = ("It broadcasts it to the others.",)
             return [Caption((template, node, texts[0]), why, [node], labels=labels)]
         if not delivered:
-            why = ("An earlier message has not arrived yet.",)
+            why = ("It waits for a message that has not arrived yet.",)
             return [Caption(("{} holds {} back.", node, texts[0]), why, [node], labels=labels)]
 
         releases_buffer = len(texts) > 1

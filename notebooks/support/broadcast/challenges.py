@@ -229,6 +229,7 @@ CHALLENGES = (
             draw=_draw,
             messages=_tag,
             says={"shown": caption_first_delivery},
+            protocol="causal_delivery",
         ),
         speed=SPEED,
         horizon=2 * DELAY,

@@ -423,5 +423,6 @@ STEPS = (
         ),
         seeds=_story_first(ORDERED_GROUPS, ORDERED_RUNS),
         shrinking=0,
+        protocol="causal_delivery",
     ),
 )

@@ -104,4 +104,5 @@ def _replay_morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Repla
         start=0.001,  # the proposals have just left
         says=says | {"chosen": caption_sign},
         outcome=outcome,
+        protocol="paxos",
     )

@@ -313,6 +313,7 @@ _FOCUS = Focus(
         "Accept": _caption_proposal,
         "crash": lambda step: f"{step.node.title()} crashes.",
     },
+    protocol="paxos",
 )
 
 CHALLENGES = (

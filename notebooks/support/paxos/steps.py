@@ -589,6 +589,7 @@ STEPS = (
         seeds=range(len(STORIES)),
         # without the latencies the proposers overlap, and these acceptors make no promises yet
         shrinking=0,
+        protocol="paxos",
     ),
     StepCheck(
         "keep a promise",
@@ -604,5 +605,6 @@ STEPS = (
         report_promises,
         seeds=range(len(PROMISE_RUNS)),
         repairs=Repair("two signs", replaces={"Reporting": "Faithful"}, outcome=describe_clerks),
+        protocol="paxos",
     ),
 )

@@ -45,6 +45,8 @@ class Appended(Message):
 class Server(Node):
     """A server that elects leaders and copies logs, but does not handle clients' writes."""
 
+    drawn = {"protocol": "raft"}
+
     def start(self):
         self.role = "follower"
         self.votes = set()

@@ -31,6 +31,7 @@ def replay(names):
             "crash": "The leader {node} crashes, and nobody is notified.",
             "drop": "",
         },
+        protocol="bully",
     )
 
 

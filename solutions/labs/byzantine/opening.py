@@ -36,6 +36,7 @@ def replay(names):
             "step": caption_step,
             "decision": "Three precommits are a quorum, so every correct node decides B1.",
         },
+        protocol="tendermint",
     )
 
 

@@ -37,6 +37,7 @@ def replay(names):
             "drop": "",
             "suspects": caption_suspects,
         },
+        protocol="failure_detector",
     )
 
 

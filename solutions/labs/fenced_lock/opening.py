@@ -39,6 +39,7 @@ def replay(names):
             "resume": "n3 wakes up, and sends its line with the old token.",
             "Write": caption_write,
         },
+        protocol="lease_lock",
     )
 
 

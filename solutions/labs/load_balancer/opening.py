@@ -36,6 +36,7 @@ def replay(names):
             "crash": "s2 crashes, and loses the orders in its queue.",
             "done": caption_done,
         },
+        protocol="load_balancing",
     )
 
 

@@ -43,6 +43,7 @@ def replay(names):
             "crash": "n1 and n2 accept eggs, but n1 crashes before it can tell anybody.",
             "ok": lambda step: REPLY_CAPTIONS.get(step.message["value"]),
         },
+        protocol="paxos",
     )
 
 

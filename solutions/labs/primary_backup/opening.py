@@ -38,6 +38,7 @@ def replay(names):
             "primary": caption_view,
             "Copy": "The new backup gets a copy of the list.",
         },
+        protocol=("primary_backup", "rpc"),
     )
 
 

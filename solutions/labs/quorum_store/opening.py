@@ -41,6 +41,7 @@ def replay(names):
             "Copy": caption_copies,
             "ok": caption_read,
         },
+        protocol="abd",
     )
 
 

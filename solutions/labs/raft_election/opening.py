@@ -35,6 +35,7 @@ def replay(names):
             "crash": "{node} crashes, and its heartbeats stop.",
             "drop": "",
         },
+        protocol="raft",
     )
 
 

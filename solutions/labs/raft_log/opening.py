@@ -58,6 +58,7 @@ def replay(names):
             "start": "{node} restarts, and has missed a command.",
             "drop": "",
         },
+        protocol="raft",
     )
 
 

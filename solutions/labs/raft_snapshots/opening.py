@@ -52,6 +52,7 @@ def replay(names):
             "start": "{node} restarts, and needs entries that the leader has discarded.",
             "drop": "",
         },
+        protocol="raft",
     )
 
 

@@ -43,6 +43,7 @@ def replay(names):
             "crash": "The leader crashes, and Ann asks for eggs.",
             "drop": "",
         },
+        protocol=("raft", "rpc"),
     )
 
 

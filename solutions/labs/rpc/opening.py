@@ -38,6 +38,7 @@ def replay(names):
             "crash": "The server crashes before Ann has a reply.",
             "start": caption_restart,
         },
+        protocol="rpc",
     )
 
 

@@ -53,6 +53,7 @@ def replay(names):
             "drop": lambda step: None,
             "ok": "The new leader has the vote in its log, and both groups commit.",
         },
+        protocol=("sharded_store", "shards"),
     )
 
 

@@ -41,6 +41,7 @@ def replay(names):
             "Shard": "n1 hands them over, and keeps its copies until n2 confirms.",
             "Request": caption_request,
         },
+        protocol="shards",
     )
 
 

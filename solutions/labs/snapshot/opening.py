@@ -33,6 +33,7 @@ def replay(names):
         draw=draw,
         messages=tag,
         says={"money": caption_transfer, "recorded": caption_record, "snapshots": caption_total},
+        protocol="chandy_lamport",
     )
 
 

@@ -34,6 +34,7 @@ def replay(names):
             "start": caption_restart,
             "accounts": caption_commit,
         },
+        protocol="two_phase_commit",
     )
 
 

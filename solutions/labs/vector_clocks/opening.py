@@ -39,6 +39,7 @@ def replay(names):
         draw=draw,
         messages=tag,
         says={"Said": caption, "shown": caption},
+        protocol="causal_delivery",
     )
 
 
