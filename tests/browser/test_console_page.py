@@ -54,7 +54,7 @@ def view(page: Page, cluster: Cluster) -> FakeView:
 
 
 def test_the_console_ends_at_the_moment_shown_and_forgets_an_abandoned_future(page: Page):
-    put = page.get_by_role("button", name="Put x=")
+    put = page.get_by_role("button", name="Put (x,")
     console = page.get_by_role("log")
     expect(put).to_be_visible()
     expect(console).to_have_count(0)
@@ -85,7 +85,7 @@ def test_an_exception_pauses_the_view_with_its_line_in_sight(page: Page, cluster
 
 
 def test_a_page_that_has_missed_lines_asks_for_them(page: Page, cluster: Cluster, view):
-    put = page.get_by_role("button", name="Put x=")
+    put = page.get_by_role("button", name="Put (x,")
     expect(put).to_be_visible()
     for value in (7, 8):
         cluster.send("n2", "n1", Put("x", value))

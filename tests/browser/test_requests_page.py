@@ -40,17 +40,17 @@ def show(page: Page, view: LiveView, monkeypatch) -> LiveView:
 
 
 def test_fast_clicks_all_count_also_while_they_fork_the_run(page: Page, view, cluster: Cluster):
-    put = page.get_by_role("button", name="Put x=")
+    put = page.get_by_role("button", name="Put (x,")
     requests = page.locator(".lk-request")
     page.get_by_role("button", name="Ask n2").press("Enter")
     put.evaluate(CLICK_THREE_TIMES)
-    expect(requests).to_have_text(["n2 Put x=3", "n2 Put x=2", "n2 Put x=1"])
+    expect(requests).to_have_text(["n2 Put (x, 3)", "n2 Put (x, 2)", "n2 Put (x, 1)"])
 
     put.press("Home")
     expect(requests).to_have_count(0)
     put.evaluate(CLICK_THREE_TIMES)
     expect(page.locator(".lk-copy-notice")).to_be_visible()
-    expect(requests).to_have_text(["n2 Put x=6", "n2 Put x=5", "n2 Put x=4"])
+    expect(requests).to_have_text(["n2 Put (x, 6)", "n2 Put (x, 5)", "n2 Put (x, 4)"])
     expect(put).to_be_focused()
     assert len(listed(view.recording())) == len(cluster.history) == 3
 
@@ -129,7 +129,7 @@ def stage_a_race(page: Page) -> None:
     expect(play).to_have_text("Continue")
     for number, node in enumerate(["n1", "n2"], start=1):
         page.get_by_role("button", name=f"Ask {node}").click()
-        page.get_by_role("button", name="Put x=").click()
+        page.get_by_role("button", name="Put (x,").click()
         expect(page.locator(".lk-reply", has_text="waiting")).to_have_count(number)
         drawn(page)
         expect(play).to_have_attribute("aria-label", "Continue")
@@ -150,7 +150,7 @@ def times_of_puts(view: LiveView) -> list[float]:
 def test_a_request_plays_at_once_unless_the_reader_has_paused(page: Page, prepare):
     prepare(page)
     hurry(page)
-    page.get_by_role("button", name="Put x=").click()
+    page.get_by_role("button", name="Put (x,").click()
     expect(page.locator(".lk-reply", has_text="Done")).to_be_visible()
 
 

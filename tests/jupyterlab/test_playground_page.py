@@ -21,6 +21,6 @@ def test_one_keystroke_turns_the_picture_into_a_cluster_beside_the_things_to_try
     page.keyboard.press("Shift+Enter")
 
     expect(page.locator("[data-disc]")).to_have_count(5, timeout=START_TIMEOUT)
-    expect(page.get_by_role("button", name="Put x=1")).to_be_in_viewport()
+    expect(page.get_by_role("button", name="Put (x, 1)")).to_be_in_viewport()
     expect(page.get_by_role("button", name="Continue")).to_be_in_viewport()
     expect(page.locator(".labkit-beside").first).to_be_in_viewport(ratio=1)

@@ -82,7 +82,7 @@ def test_a_split_vote_by_mouse_has_the_same_digest_in_a_new_kernel(lab):
         expect(view.locator(".lk-words")).to_contain_text(f"{follower} stands for election")
     view.locator(".lk-play").click()
     expect(view.locator(".lk-words")).to_contain_text("leader in term 3", timeout=60_000)
-    view.get_by_role("button", name="Put x=").click()
+    view.get_by_role("button", name="Put (x,").click()
     expect(view.locator(".lk-request")).to_have_count(1)
     inspect(view)
     view.get_by_role("button", name="Moves as Python").click()

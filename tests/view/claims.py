@@ -6,6 +6,7 @@ then. The checks do not use the director, only the meaning of the protocols' att
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
@@ -104,7 +105,7 @@ class Facts:
 def holds(item: Any, text: str) -> bool:
     """Return whether a value matches a caption's text for it, such as "x = 7"."""
     if isinstance(item, float):
-        return f"{item:.4g}" == text
+        return math.isclose(item, float(text.lstrip("≈")), rel_tol=1e-5 if "≈" in text else 0)
     parts = text.strip("“”").replace(" = ", " ").replace(" += ", " Append ").split()
     shown = f"{item} {brief(item, 10_000)}"  # messages are shown as calls of their class
     return all(piece in shown for part in parts for piece in part.split("…"))

@@ -63,10 +63,10 @@ def test_equal_numbers_and_reordered_dicts_do_not_differ():
     assert "colour" not in first
 
 
-def test_log_entries_and_members_that_differ_in_a_hidden_field_have_different_texts():
+def test_log_entries_and_members_that_differ_in_one_field_have_different_texts():
     entries = [{"term": 1, "command": "a", "serial": serial} for serial in (1, 2)]
     cells = cells_of(holding(*({"data": [entry]} for entry in entries)))
-    assert [cell["text"] for cell in cells] == ["a (serial=1)", "a (serial=2)"]
+    assert [cell["text"] for cell in cells] == ["a, 1", "a, 2"]
 
     (row,) = last_elements(holding({"data": {(1, "a"), ("1", "a")}}))
     assert len({cell["head"] for cell in row["cells"]}) == 2

@@ -51,12 +51,12 @@ def test_each_message_of_a_saga_is_named_as_it_is_sent_and_flies_for_a_second():
     assert [text for _, text in named_sends] == [
         "Order (hat, 500)",
         "Do (hat, 500)",
-        "Result (ok)",
+        "Result (ok=True)",
         "Do (hat, 500)",
-        "Result (not ok)",
+        "Result (ok=False)",
         "Undo (hat)",
-        "Result (ok)",
-        "Result (not ok)",
+        "Result (ok=True)",
+        "Result (ok=False)",
     ]
     assert all(seconds_in_flight(kernel, send) > 0.99 for send, _ in named_sends)
 
@@ -108,7 +108,7 @@ def test_nothing_is_named_where_a_narrator_or_an_author_speaks(node_class, focus
         ({}, "Note"),
         ({"hops": 3}, "Note 3"),
         ({"low": 1, "high": 2}, "Note (low 1, high 2)"),
-        ({"key": "x", "value": 7}, "Note x = 7"),
+        ({"key": "x", "value": 7}, "Note (x, 7)"),
         ({"clock": [1, 0, 2]}, "Note [1, 0, 2]"),
         ({"state": dict.fromkeys(range(50))}, "Note (50 items)"),
         ({"leader": None, "text": ""}, "Note"),

@@ -60,12 +60,12 @@ def test_outstanding_requests_have_a_client_each_and_share_one_card():
     assert [operation.client for operation in cluster.history] == ["you-1", "you-2", "you-2"]
     for replay in (view.recording(), view.preview(), Replay(cluster)):
         assert listed(replay) == [
-            "Put x=1 to n3: waiting",
-            "Put x=2 to n1: Done",
+            "Put (x, 1) to n3: waiting",
+            "Put (x, 2) to n1: Done",
             "Get x to n1: Value 2",
         ]
         assert pictures.RunData(replay.player_data()).clients == ["you"]
-        assert "You send Put x=2 to n1." in replay.still().alt
+        assert "You send Put (x, 2) to n1." in replay.still().alt
 
 
 def test_a_request_in_the_past_keeps_the_earlier_requests_and_replaces_the_later_ones():
@@ -76,7 +76,7 @@ def test_a_request_in_the_past_keeps_the_earlier_requests_and_replaces_the_later
     click(view, "n2", 0)
     click(view, "n1", 1, type="fork", time=0.5, count=cluster.trace.count(0.5))
 
-    assert listed(view.recording()) == ["Put x=1 to n1: Done", "Get x to n1: waiting"]
+    assert listed(view.recording()) == ["Put (x, 1) to n1: Done", "Get x to n1: waiting"]
     assert [operation.to for operation in cluster.history] == ["n1", "n2"]
 
 
@@ -95,19 +95,19 @@ class Careless(Node):
 @pytest.mark.parametrize(
     ("key", "sentence", "last_reply"),
     [
-        ("x", "n1 receives your Put x=1, and has not replied yet.", "no reply yet"),
-        ("late", "n1 receives your Put late=1, and has not replied yet.", "Done"),
-        ("sent", "Done from n1 is not a reply to your Put sent=1.", "no reply yet"),
+        ("x", "n1 receives your Put (x, 1), and has not replied yet.", "no reply yet"),
+        ("late", "n1 receives your Put (late, 1), and has not replied yet.", "Done"),
+        ("sent", "Done from n1 is not a reply to your Put (sent, 1).", "no reply yet"),
     ],
 )
 def test_a_request_that_has_arrived_says_that_it_has_no_reply_yet(key, sentence, last_reply):
     cluster = Cluster(Careless, size=1)
     cluster.client("you-1").invoke("n1", Put(key, 1), timeout=None)
     cluster.run(0.5)
-    assert listed(Replay(cluster)) == [f"Put {key}=1 to n1: no reply yet"]
+    assert listed(Replay(cluster)) == [f"Put ({key}, 1) to n1: no reply yet"]
     assert sentence in transcript(cluster.trace)
     cluster.run(1.0)
-    assert listed(Replay(cluster)) == [f"Put {key}=1 to n1: {last_reply}"]
+    assert listed(Replay(cluster)) == [f"Put ({key}, 1) to n1: {last_reply}"]
 
 
 @pytest.mark.parametrize("program", [Store, Careless])

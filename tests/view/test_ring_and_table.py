@@ -56,7 +56,7 @@ def test_only_a_handful_of_peers_that_nobody_has_composed_get_a_ring(size, focus
 def test_nobody_moves_in_a_live_view_when_the_nodes_talk_and_their_logs_grow(size):
     cluster = Cluster(RaftLog, size=size, seed=1)
     inventory = Inventory(is_live=True)
-    inventory.reserve_requests(cluster.ids, ["Put x=1", "Get x"])
+    inventory.reserve_requests(cluster.ids, ["Put (x, 1)", "Get x"])
     director = Director(cluster.trace, inventory=inventory)
 
     def places():

@@ -24,7 +24,12 @@ ROLES = [
     ({"is_leader": False, "leader": "n1"}, [None, None]),
     ({"leader": 1}, [None, None]),
     ({"state": "LEADER"}, ["LEADER", "LEADER"]),
-    ({"state": "busy", "leader": "n1"}, ["leader", None]),
+    ({"state": "looking", "leader": "n1"}, [None, None]),
+    ({"status": "recovering", "is_leader": True}, [None, None]),
+    ({"peer_state": "following", "leader": "n1"}, [None, None]),
+    ({"phase": 0, "leader": "n1"}, [None, None]),
+    ({"state": "LEADING", "leader": "n1"}, ["leader", None]),
+    ({"state": {"x": 1}, "estate": "farm", "leader": "n1"}, ["leader", None]),
     ({"role": "follower", "leader": "n1"}, ["follower", "follower"]),
 ]
 
@@ -88,7 +93,35 @@ def test_the_captions_of_a_failover_say_what_each_node_believes():
     captions = transcript(failover().trace)
     assert "n1 no longer regards itself as the leader." in captions
     assert "n2 now regards itself as the leader." in captions
-    assert "n3 now regards n2 as the leader." in captions
+    assert "n3's “leader” is now n2." in captions
+
+
+@pytest.mark.parametrize("first_state", [None, "coordinator"])
+def test_a_leader_that_becomes_busy_is_not_said_to_step_down(first_state):
+    class Worker(Node):
+        def start(self):
+            self.leader = self.id
+            self.state = first_state
+            self.after(1.0, self.work)
+
+        def work(self):
+            self.state = "busy"
+
+    cluster = Cluster(Worker, size=1)
+    cluster.run(2.0)
+    captions = transcript(cluster.trace)
+    assert "“state” is now busy" in captions
+    assert "no longer" not in captions
+
+
+@pytest.mark.usefixtures("nodejs", "slow")
+def test_the_player_knows_when_a_node_without_a_crown_may_lead(tmp_path):
+    script = """
+    import { hasUnknownRole } from "./frontend/data/roles.js";
+    const nodes = [["head", {}], [null, { state: "LEADING" }], ["follower", {}], [null, { x: 1 }]];
+    console.log(JSON.stringify(nodes.map((node) => hasUnknownRole(...node))));
+    """
+    assert json.loads(run_with_frontend(script, tmp_path)) == [True, True, False, False]
 
 
 def test_nodes_that_step_down_together_share_one_caption():

@@ -80,7 +80,7 @@ def test_a_misspelt_name_is_reported_with_the_picture(line):
         (range(8), None, list(TINTS)),
         ([True, False, None, []], None, ["tint1", None, None, None]),
         (["idle", "busy", "busy"], "idle", [None, "tint1", "tint1"]),
-        ([0.33331, 1 / 3, 0.34], None, ["tint1", "tint1", "tint2"]),
+        ([0.3333331, 1 / 3, 0.34], None, ["tint1", "tint1", "tint2"]),
         ([{"a": 1, "b": 2}, {"b": 2, "a": 1}], None, ["tint1", "tint1"]),
         (["red", "Yellow", "orange", "white"], "white", ["red", "amber", "tint5", "white"]),
     ],
@@ -108,8 +108,8 @@ def test_values_share_a_tint_only_while_there_are_more_values_than_tints():
 @pytest.mark.parametrize(
     ("values", "outcome"),
     [
-        ([12.5001, 12.4999, 12.5], "is about 12.5 at all nodes."),
-        ([20003.25, 19999.75, 20003.25], "is 20003 at n1 and n3. It is 20000 at n2."),
+        ([12.5, 12.500001, 12.499999], "is ≈12.5 at all nodes."),
+        ([20003.25, 19999.75, 20003.25], "is ≈20003.3 at n1 and n3. It is ≈19999.8 at n2."),
         (["a", "b", "a"], "is a at n1 and n3. It is b at n2."),
         ([3, 0.5, 9, 4, 7], "ranges from 0.5 to 9."),
         ([3, None, 9, 4, 7], "has 5 different values."),

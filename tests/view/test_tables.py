@@ -111,7 +111,7 @@ def words(svg: str) -> list[str]:
         ({"h": Helper()}, {"h.seen": {"a": "✓"}, "h.count": {"h.count": "0"}}),
         ({"a": {3: Exception(), 4: "<GONE>"}}, {"a": {"3": "✓", "4": "<GONE>"}}),
         ({"a": {"x": {"version": 2, "value": "v"}}}, {"a": {"x": "v @ 2"}}),
-        ({"a": {"x": ((2, "n1"), "v")}}, {"a": {"x": "v @ (2, n1)"}}),
+        ({"a": {"x": ((2, "n1"), "v")}}, {"a": {"x": "(2, n1), v"}}),
     ],
 )
 def test_a_card_shows_every_public_attribute_in_the_order_of_assignment(attributes, expected):
@@ -352,12 +352,12 @@ def test_a_malformed_show_is_refused(show):
 def test_records_that_differ_only_in_a_hidden_field_state_their_whole_values():
     class Versioned(Node):
         def start(self):
-            self.data = {"x": {"value": "a", "writer": self.id}}
+            self.data = {"x": {"value": "a " * 20, "writer": self.id}}
 
     cluster = Cluster(Versioned, size=2)
     cluster.run(0.1)
     [cell] = last_elements(cluster, "n2")[0]["cells"]
-    assert cell["text"] == "a (writer='n2')"
+    assert cell["text"].endswith("… (writer='n2')")
     assert "n2" in cell["whole"]
 
 

@@ -6,7 +6,9 @@ clause whose subject is a node or "the network", and which also reads well after
 
 from __future__ import annotations
 
+import math
 import re
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -24,7 +26,7 @@ from labkit.engine.data.kinds import (
     SETTING_KINDS,
     WAIT_REASONS,
 )
-from labkit.engine.data.shortening import shorten
+from labkit.engine.data.shortening import ROUNDING_MARK, number_text, shorten
 from labkit.engine.data.values import in_order, is_number, likely_key, without_addresses
 from labkit.engine.trace.state import Event
 from labkit.errors import LabkitError
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
 
 # Most floats are times, and a microsecond tells them apart. The rest is noise: 1.0010999999999999.
 _FLOAT_DECIMALS = 6
+_LONG_DECIMAL = re.compile(r"(?<![\w.≈-])-?\d+\.\d{7,}(?:e[-+]\d+)?\b")
 # With less room than this, `brief` gives the size of a long collection instead of its first items.
 _MIN_LENGTH_FOR_ITEMS = 60
 # A field of at most this many characters is never abbreviated to make room for the others.
@@ -259,8 +262,20 @@ def reword_twins(text: str) -> str:
 
 
 def with_short_decimals(text: str) -> str:
-    """Cut the long decimals in a text for display: 2.0164485696 becomes "2.016…"."""
-    return re.sub(r"(\d\.\d{3})\d{4,}\b", r"\1…", text)
+    """Round the long decimals in a text for display, unless two of them would then read the same.
+
+    Example:
+        >>> with_short_decimals("at 2.0164485696, 0.30000001 is less than 0.30000002")
+        'at ≈2.01645, 0.30000001 is less than 0.30000002'
+    """
+    rounded = {decimal: number_text(float(decimal)) for decimal in _LONG_DECIMAL.findall(text)}
+    counts = Counter(rounded.values())
+
+    def replacement(match: re.Match[str]) -> str:
+        short_text = rounded[match[0]]
+        return short_text if counts[short_text] == 1 else match[0]
+
+    return _LONG_DECIMAL.sub(replacement, text)
 
 
 def id_list(ids: Sequence[str], most: int = 6) -> str:
@@ -294,8 +309,8 @@ def count_of(count: int, noun: str) -> str:
 def brief(value: Any, length: int = 90, *, message_limit: int = 0) -> str:
     """Format `value` in one line of at most `length` characters.
 
-    Messages appear as constructor calls, and a string appears without quotes. Floats are rounded.
-    A text that is too long is never cut inside a number or a name. A message may take up to
+    Messages appear as constructor calls, and a string appears without quotes. A rounded float has
+    a "≈". A text that is too long is never cut inside a number or a name. A message may take up to
     `message_limit` characters, if it needs them to show its short fields.
     """
     text = value if isinstance(value, str) else _as_source(value)
@@ -340,6 +355,15 @@ def _name_and_fields(message: Any) -> tuple[str, dict[str, Any]]:
     return written_name(message), {field: item for field, item in message.items() if field != "$"}
 
 
+def _float_source(number: float) -> str:
+    rounded = round(number, _FLOAT_DECIMALS)
+    if rounded == number or math.isnan(number):
+        return repr(rounded)
+    if abs(number) < 1:  # Six decimals would leave a small number few digits, or none.
+        return number_text(number)
+    return f"{ROUNDING_MARK}{rounded!r}"
+
+
 def _as_source(value: Any) -> str:
     """Like `repr`, but a message in its plain form also appears as a constructor call."""
     if _is_message(value):
@@ -352,8 +376,7 @@ def _as_source(value: Any) -> str:
         trailing_comma = "," if len(value) == 1 else ""
         return f"({', '.join(_as_source(item) for item in value)}{trailing_comma})"
     if isinstance(value, float):
-        # A tiny number must not appear as zero.
-        return repr(round(value, _FLOAT_DECIMALS) or value)
+        return _float_source(value)
     if isinstance(value, MAPPINGS):
         items = [f"{key!r}: {_as_source(item)}" for key, item in value.items()]
         return "{" + ", ".join(items) + "}"

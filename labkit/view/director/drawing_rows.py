@@ -20,9 +20,11 @@ from itertools import takewhile
 from numbers import Real
 from typing import Any
 
+from labkit.engine.data.shortening import number_text
 from labkit.errors import LabkitError
 from labkit.view.director.colours import check_colour
 from labkit.view.director.elements import Chart, Countdown, Gauge, Item, Queue, Records, Tag, Tally
+from labkit.view.layout.inventory import note_of
 from labkit.view.layout.pictograms import pictogram_path
 
 Row = list[Any]
@@ -148,12 +150,12 @@ def _tally_data(tally: Tally) -> ElementData:
 
 def _gauge_data(gauge: Gauge) -> ElementData:
     check_colour(gauge.colour)
-    maximum = _number(gauge.maximum, "Gauge.maximum")
+    maximum = _exact_number(gauge.maximum, "Gauge.maximum")
     if maximum <= 0:
         raise LabkitError(f"Gauge.maximum is {maximum:g}, but must be positive")
     return {
         "kind": "gauge",
-        "value": _number(gauge.value, "Gauge.value"),
+        "value": _exact_number(gauge.value, "Gauge.value"),
         "maximum": maximum,
         "unit": str(gauge.unit),
         "threshold": _optional_number(gauge.threshold, "Gauge.threshold"),
@@ -172,7 +174,9 @@ def _chart_data(chart: Chart) -> ElementData:
         check_colour(series.colour)
         latest_values = _as_list(series.values, "Series.values")[-capacity:]
         values = [_number(value, "a value of a Series") for value in latest_values]
-        text = f"{values[-1]:g} {series.name}" if values else str(series.name)
+        text = str(series.name)
+        if values:
+            text = f"{number_text(float(latest_values[-1]))} {text}"
         all_series.append({"text": text, "values": values, "colour": series.colour})
     return {
         "kind": "chart",
@@ -205,9 +209,14 @@ def _as_list(values: Any, name: str) -> list[Any]:
 
 
 def _number(value: Any, name: str) -> float:
+    """Return a number that is only drawn, so that a few decimals are enough."""
+    return round(_exact_number(value, name), DECIMALS)
+
+
+def _exact_number(value: Any, name: str) -> float:
     if not isinstance(value, float | int | Real) or not math.isfinite(value):
         raise LabkitError(f"{name} is {value!r}, but must be a finite number")
-    return round(float(value), DECIMALS)
+    return float(value)
 
 
 def _optional_number(value: Any, name: str) -> float | None:
@@ -325,10 +334,8 @@ def _describe(element: ElementData, time: float) -> str:
             text = f"{element['count']} waiting"
         case "tally" if element["voters"] or "title" in element:
             text = f"{', '.join(element['voters']) or 'none'} ({element['needed']} needed)"
-        case "gauge" if "unit" in element:
-            text = f"{element['value']:.3g} {element['unit']}"
         case "gauge":
-            text = f"{element['value']:.3g} of {element['maximum']:g}"
+            text = note_of(element)
         case "chart":
             text = ", ".join(series["text"] for series in element["series"])
         case "countdown" if "end" in element:

@@ -9,7 +9,7 @@ from typing import Any
 from labkit.engine.data.values import plain
 from labkit.view.director.caption import Caption, NarratedStep, RunState
 from labkit.view.director.drawing_rows import ElementData, Row, differences
-from labkit.view.director.templates import Phrase, short, write_operator
+from labkit.view.director.templates import Phrase, field_texts, given_fields, short
 from labkit.view.layout.you import YOU, card_of, is_yours
 
 MAX_LISTED_REQUESTS = 12  # the list scrolls, and `cluster.history` has the older ones
@@ -20,7 +20,7 @@ MAX_LABEL_LENGTH = 40
 MAX_QUOTED_REPLY_LENGTH = 60
 # Unlike "you", this fits the verbs of a sentence that was written for any client.
 YOUR_CLIENT = "your client"
-_SERIAL_FIELDS = ("serial", "number", "seq", "request_id")
+_SERIAL_FIELDS = ("serial", "request_id")
 # A trace does not tell a handler that has returned nothing from one that will reply later. So these
 # two texts must be true of both.
 NO_REPLY_YET = "no reply yet"
@@ -132,20 +132,17 @@ def request_text(request: Mapping[str, Any]) -> str:
 
     Example:
         >>> request_text({"$": "Put", "key": "x", "value": 7, "serial": None})
-        'Put x=7'
+        'Put (x, 7)'
     """
-    fields = _telling_fields(request)
-    texts = []
-    if "key" in fields and "value" in fields:
-        key = short(fields.pop("key"), MAX_ARGUMENT_LENGTH)
-        written = short(fields.pop("value"), MAX_ARGUMENT_LENGTH)
-        texts.append(key + write_operator(request) + written)
-    for field, value in fields.items():
-        if isinstance(value, bool):
-            texts.append(field if value else f"not {field}")
-        elif value is not None:
-            texts.append(_flat_text(value))
-    return f"{request['$']} {', '.join(texts)}".strip()
+    fields = given_fields(_telling_fields(request))
+    texts = field_texts(fields, MAX_ARGUMENT_LENGTH)
+    texts |= {
+        field: _flat_text(value) for field, value in fields.items() if isinstance(value, dict)
+    }
+    arguments = ", ".join(texts.values())
+    if len(texts) > 1:
+        arguments = f"({arguments})"
+    return f"{request['$']} {arguments}".strip()
 
 
 def _flat_text(value: Any) -> str:

@@ -7,11 +7,12 @@ from collections import Counter
 from collections.abc import Iterator
 from itertools import product
 
+from labkit.engine.data.shortening import number_text
 from labkit.engine.data.topology import Topology
 from labkit.view.layout import graphs, table
 from labkit.view.layout.discs import MAX_DISC_TEXT_WIDTH, MAX_LARGE_DISCS
 from labkit.view.layout.fitting import Column, fit_column
-from labkit.view.layout.inventory import Inventory, number
+from labkit.view.layout.inventory import Inventory
 from labkit.view.layout.plan import (
     NAME_SIZE,
     SMALL_SIZE,
@@ -181,7 +182,7 @@ def _weights(topology: Topology, centres: graphs.Points, grid: _OccupancyGrid) -
             continue
         shares = WEIGHT_SHARES if weight_back in (None, weight) else ONE_WAY_WEIGHT_SHARES
         choices = [centres[start] + share * (centres[end] - centres[start]) for share in shares]
-        text = number(weight)
+        text = number_text(weight)
         size = complex(text_width(text, SMALL_SIZE) + TEXT_GAP, TEXT_HEIGHT)
         # Its own link is in the way wherever it stands.
         grid.add_link(centres[start], centres[end], -LINK_COST)

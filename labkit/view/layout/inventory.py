@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from labkit.engine.data.kinds import EventKind
+from labkit.engine.data.shortening import number_text
 from labkit.engine.data.topology import Topology
 from labkit.engine.data.values import plain
 from labkit.engine.trace.trace import Trace
@@ -365,11 +366,6 @@ def note_of(element: Element) -> str:
         case "tally":
             return f"needs {element['needed']}"
         case "gauge":
-            unit = element.get("unit", f"of {number(element['maximum'])}")
-            return f"{number(element['value'])} {unit}"
+            unit = element.get("unit", f"of {number_text(element['maximum'])}")
+            return f"{number_text(element['value'])} {unit}"
     return ""
-
-
-def number(value: float) -> str:
-    """Format a number with about three digits, but keep all digits before the point."""
-    return f"{value:.0f}" if abs(value) >= 100 else f"{value:.3g}"

@@ -8,7 +8,7 @@ from labkit.view.layout.inventory import Demand
 from labkit.view.layout.plan import CELL_GAP, Region
 from labkit.view.layout.you import REQUESTS_SLOT
 
-MIN_WIDTH = 180  # enough for two buttons such as "Put x=10", or for a request beside its reply
+MIN_WIDTH = 180  # enough for two buttons such as "Put (x, 10)", or a request beside its reply
 MAX_WIDTH = 280  # a longer request wraps, so that the nodes keep their room
 SECTION_GAP = 8
 NODE_HEIGHT = 24

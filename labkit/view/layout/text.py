@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from functools import lru_cache
+
+from labkit.engine.data.shortening import ROUNDING_MARK, SIGNIFICANT_DIGITS, number_text
 
 # All of these have the same widths.
 FONTS = "Helvetica,Arial,Liberation Sans,sans-serif"
@@ -11,7 +14,7 @@ _LETTERS_BY_WIDTH = {  # in hundredths of the font size
     28: " !,./:;I[]ft|·",
     34: '()-r{}"“”',
     50: "cksvxyzJ",
-    56: "abdeghnopqu0123456789?_#$€L–",
+    56: "abdeghnopqu0123456789?_#$€L–≈",
     60: "+<=>FTZ×",
     67: "ABEKPSVXY&",
     73: "CDHNRUw",
@@ -19,6 +22,7 @@ _LETTERS_BY_WIDTH = {  # in hundredths of the font size
 }
 _WIDTHS = {letter: width for width, letters in _LETTERS_BY_WIDTH.items() for letter in letters}
 BOLD_WIDTH_RATIO = 1.09
+_FINAL_FRACTION = re.compile(r"(?<![^ ])≈?(-?\d+\.\d+(?:e[-+]\d+)?)$")
 
 
 @lru_cache(maxsize=4096)
@@ -29,9 +33,15 @@ def text_width(words: str, size: int = 12, *, bold: bool = False) -> int:
 
 
 def truncated(words: str, width: float, size: int, *, bold: bool = False) -> str:
-    """Shorten a line to a width."""
+    """Shorten a line to a width. A fraction at its end is rounded further, if that is enough."""
     if text_width(words, size, bold=bold) <= width:
         return words
+    if fraction := _FINAL_FRACTION.search(words):
+        for digits in range(SIGNIFICANT_DIGITS - 1, 0, -1):
+            rounded = number_text(float(fraction[1]), digits).lstrip(ROUNDING_MARK)
+            line = words[: fraction.start()] + ROUNDING_MARK + rounded
+            if text_width(line, size, bold=bold) <= width:
+                return line
     words = words[: int(width)]  # no letter is narrower than a pixel
     while words and text_width(f"{words}…", size, bold=bold) > width:
         words = words[:-1]

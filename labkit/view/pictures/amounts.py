@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from statistics import fmean
 
+from labkit.engine.data.shortening import number_text
 from labkit.engine.data.violation import Amount
 from labkit.tracing.diagram import Average
 from labkit.view.layout.text import text_width, truncated
@@ -124,4 +125,5 @@ def _marker(words: str, x: float, bottom: float, colour: str) -> str:
 
 
 def _number(value: float) -> str:
-    return f"{value:,.0f}" if value >= 1000 else f"{value:.4g}"
+    """Write a measured amount, with commas if it is a whole number."""
+    return f"{value:,.0f}" if float(value).is_integer() else number_text(value)

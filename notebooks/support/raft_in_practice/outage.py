@@ -283,7 +283,7 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     else:
         replicas = Item("serving reads", colour="green")
     return [
-        Gauge(state["silence"], state["wait"], "no report for", unit="s", colour="amber"),
+        Gauge(round(state["silence"], 2), state["wait"], "no report for", unit="s", colour="amber"),
         Records([_draw_primary(state)], title="primary", stacked=True, capacity=1),
         Records([replicas], title="replicas", stacked=True, capacity=1),
     ]

@@ -78,7 +78,8 @@ def _draw_customers(state: Mapping[str, Any]) -> list[Element]:
     )
     elements: list[Element] = [chart]
     if state["budget"] is not None:
-        budget = Gauge(state["budget"], maximum=Customers.BURST, title="retry budget", threshold=1)
+        tokens = round(state["budget"], 3)
+        budget = Gauge(tokens, maximum=Customers.BURST, title="retry budget", threshold=1)
         elements.append(budget)
     return elements
 

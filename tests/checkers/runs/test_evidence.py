@@ -360,9 +360,9 @@ def test_a_lost_retry_of_a_broadcast_does_not_hide_the_ignored_answer(peer):
 @pytest.mark.parametrize(
     ("value", "text"),
     [
-        (1.0010999999999999, "1.0011"),
-        ({"stamp": (0.1 + 0.2, "n1")}, "{'stamp': (0.3, 'n1')}"),
-        ((2 / 3,), "(0.666667,)"),
+        (1.0010999999999999, "≈1.0011"),
+        ({"stamp": (0.1 + 0.2, "n1")}, "{'stamp': (≈0.3, 'n1')}"),
+        ((2 / 3,), "(≈0.666667,)"),
         (1e-9, "1e-09"),
         (float("inf"), "inf"),
     ],

@@ -418,4 +418,4 @@ def test_a_value_that_a_restart_has_set_is_shown_with_that_restart():
 def test_the_heading_of_a_step_has_no_long_decimals():
     found = report([("n2", Hold("x")), ("n2", Do("x"))], forbids("x", "n2 has done x"))
     texts = [step["text"] for step in found.picture["debugger"]["steps"]]
-    assert "receives Hold(order='x', since=0.123…) from c1" in texts
+    assert "receives Hold(order='x', since=≈0.123457) from c1" in texts

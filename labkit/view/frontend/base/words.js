@@ -16,6 +16,12 @@ const MAX_CLAUSES = 7;
 /** No place that shortens a value shows this many characters of it. */
 export const MAX_EXCERPT_LENGTH = 1000;
 
+export const SIGNIFICANT_DIGITS = 6;
+export const ROUNDING_MARK = "≈";
+// Outside this range, Python writes a float with an exponent.
+const MIN_POSITIONAL = 1e-4;
+const MIN_EXPONENTIAL = 1e16;
+
 /** CJK and fullwidth characters, which are nearly twice as wide as Latin letters. */
 const WIDE_CHARACTER = /[\u2e80-\u9fff\uf900-\ufaff\uff00-\uff60]/;
 
@@ -40,6 +46,21 @@ export function plural(count, noun) {
 }
 
 /**
+ * Write a number, with "≈" if it is rounded, as `number_text` in shortening.py does.
+ * @param {number} number
+ * @param {number} [maxDigits] Significant ones. All digits before the point are written anyway.
+ */
+export function formatNumber(number, maxDigits = SIGNIFICANT_DIGITS) {
+  if (!number || !Number.isFinite(number)) return String(number);
+  const size = Math.abs(number);
+  const wholeDigits = size < MIN_EXPONENTIAL ? String(Math.trunc(size)).length : 0;
+  const rounded = Number(number.toPrecision(Math.max(maxDigits, wholeDigits)));
+  const isPositional = MIN_POSITIONAL <= Math.abs(rounded) && Math.abs(rounded) < MIN_EXPONENTIAL;
+  const text = isPositional ? String(rounded) : rounded.toExponential().replace(/e-(\d)$/, "e-0$1");
+  return rounded === number ? text : ROUNDING_MARK + text;
+}
+
+/**
  * Format a value as Python would, with a message as a call of its class.
  * @param {Value} value
  * @param {boolean} [isExact] Whether to show every digit of a float, and every space of a text.
@@ -52,8 +73,8 @@ export function repr(value, isExact = false, minLength = Infinity) {
   if (value === false) return "False";
   if (value instanceof BigInteger || Number.isSafeInteger(value)) return String(value);
   if (typeof value === "number") {
-    const shown = isExact ? value : Number(value.toPrecision(6));
-    return Math.abs(shown) > Number.MAX_SAFE_INTEGER ? shown.toExponential() : String(shown);
+    if (!isExact) return formatNumber(value);
+    return Math.abs(value) > Number.MAX_SAFE_INTEGER ? value.toExponential() : String(value);
   }
   if (typeof value === "string") {
     const text = isExact ? withVisibleSpaces(value) : value;
@@ -133,7 +154,7 @@ export function truncate(text, maxLength) {
     if (text.length <= maxLength) return text;
     const kept = text.slice(0, maxLength - 1);
     const isInNumber = /^\.?\d/.test(text.slice(kept.length));
-    return `${isInNumber ? kept.replace(/\d[\d.]*$/, "") : kept}…`;
+    return `${isInNumber ? kept.replace(/≈?\d[\d.]*$/, "") : kept}…`;
   }
   const characters = [...text];
   let length = 0;
@@ -177,16 +198,15 @@ export function formatCall(request) {
 }
 
 /**
- * Format the values in a request, without its bookkeeping fields: "x 3".
+ * Format the values in a request, without its bookkeeping fields unless it has no others: "x 3".
  * @param {Value} request
  */
 export function formatArguments(request) {
   if (!isCollection(request)) return formatUnquoted(request);
   if (Array.isArray(request)) return request.map(formatUnquoted).join(" ");
-  return messageFields(request)
-    .filter(([name]) => !BOOKKEEPING_FIELDS.has(name))
-    .map(([, value]) => formatUnquoted(value))
-    .join(" ");
+  const fields = messageFields(request);
+  const telling = fields.filter(([name]) => !BOOKKEEPING_FIELDS.has(name));
+  return (telling.length ? telling : fields).map(([, value]) => formatUnquoted(value)).join(" ");
 }
 
 /** @param {Value} value */

@@ -4,6 +4,7 @@
  */
 import { UNCHANGED } from "../base/constants.js";
 import { upperBound } from "../base/numbers.js";
+import { formatNumber } from "../base/words.js";
 
 /** @import { DrawingRow, DrawnElement, DrawnItem, Highlight, ItemLink, Tag } from "../types.d.ts" */
 
@@ -145,12 +146,4 @@ export function recordText({ text = "", retry }) {
 export function gaugeText({ value, maximum, unit }) {
   if (unit) return `${formatNumber(value)} ${unit}`;
   return `${formatNumber(value)} of ${formatNumber(maximum)}`;
-}
-
-/**
- * Round a number to three digits, but keep all digits before the point.
- * @param {number} number
- */
-function formatNumber(number) {
-  return Math.abs(number) >= 100 ? Math.round(number) : Number(number.toPrecision(3));
 }

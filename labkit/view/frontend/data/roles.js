@@ -7,6 +7,8 @@ const LEADER_ROLES = ["leader", "primary", "coordinator", "master"];
 const CANDIDATE_ROLES = ["candidate"];
 const KNOWN_ROLES = [...LEADER_ROLES, ...CANDIDATE_ROLES, "follower", "backup"];
 const LEADER_ATTRIBUTES = ["is_leader", "leader", "leader_id", "current_leader"];
+const CONDITION_NAME = /(^|_)(role|state|status|phase|mode)$/;
+const LEADING_WORDS = [...LEADER_ROLES, "leading"];
 
 /** @param {string | null} role */
 export function isLeaderRole(role) {
@@ -35,11 +37,47 @@ export function roleOf(id, state, drawn = {}) {
     if (typeof role === "string" && KNOWN_ROLES.includes(role.toLowerCase())) return role;
   }
 
+  return namesItselfLeader(id, attributes) && !conditionsOf(attributes).some(isOtherRole)
+    ? "leader"
+    : null;
+}
+
+/**
+ * Return whether a node may lead although it gets no crown, because we do not know its word for it.
+ * @param {string | null} role
+ * @param {Values} state
+ */
+export function hasUnknownRole(role, state) {
+  if (role !== null) return !KNOWN_ROLES.includes(role.toLowerCase());
+  return conditionsOf(held(state)).length > 0;
+}
+
+/**
+ * @param {string} id
+ * @param {Values} attributes
+ */
+function namesItselfLeader(id, attributes) {
   const identity = id.replace(/'+$/, "");
   for (const name of LEADER_ATTRIBUTES) {
     const value = attributes[name];
-    if (value === false) return null;
-    if (value === true || value === identity) return "leader";
+    if (value === false) return false;
+    if (value === true || value === identity) return true;
   }
-  return null;
+  return false;
+}
+
+/**
+ * Return the words and the numbers that may be a node's role.
+ * @param {Values} attributes
+ */
+function conditionsOf(attributes) {
+  return Object.keys(attributes)
+    .filter((name) => CONDITION_NAME.test(name))
+    .map((name) => attributes[name])
+    .filter((value) => ["string", "number"].includes(typeof value) || value instanceof Number);
+}
+
+/** @param {unknown} condition */
+function isOtherRole(condition) {
+  return !LEADING_WORDS.includes(String(condition).toLowerCase());
 }

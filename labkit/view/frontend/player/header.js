@@ -2,6 +2,7 @@
 import { html, setChildren, setText, svg } from "../base/dom.js";
 import { CROWN_PATH } from "../base/glyphs.js";
 import { formatGroups, formatSeconds, plural } from "../base/words.js";
+import { hasUnknownRole } from "../data/roles.js";
 
 /** @import { Trace } from "../data/trace.js" */
 /** @import { Scene } from "../types.d.ts" */
@@ -84,6 +85,7 @@ function leadershipPill({ leaders, nodes }) {
     const verb = candidates.length === 1 ? "stands" : "stand";
     return { text: `${candidates.join(", ")} ${verb} for election`, kind: "candidate" };
   }
+  if (nodes.some(({ up, role, attributes }) => up && hasUnknownRole(role, attributes))) return null;
   if (nodes.some((node) => node.role === "follower")) return { text: "no leader", kind: "" };
   return null;
 }

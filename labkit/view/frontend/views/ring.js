@@ -13,7 +13,7 @@ import {
   transfersBetween,
 } from "../data/hashring.js";
 import { addTo } from "../data/indexes.js";
-import { formatSeconds, plural, truncate } from "../base/words.js";
+import { formatNumber, formatSeconds, plural, truncate } from "../base/words.js";
 
 /** @import { Arc, OwnedArc, Token, Transfer } from "../data/hashring.js" */
 /** @import { Trace } from "../data/trace.js" */
@@ -176,7 +176,7 @@ class RingPanel {
         "data-node": arc.node,
         d: arcPath(arc, size, RING_RADIUS),
         onclick: () => this._handlers.select({ type: "node", id: arc.node }),
-      }, svg("title", {}, `${arc.node} owns ${share}, up to ${formatPosition(arc.to)}`));
+      }, svg("title", {}, `${arc.node} owns ${share}, up to ${formatNumber(arc.to)}`));
     });
 
     const labelledArcs = arcsToLabel(arcs, tokens.length, selectedNode);
@@ -308,11 +308,6 @@ function storedKeys(records) {
 /** @param {number} fraction */
 function formatPercent(fraction) {
   return `${(100 * fraction).toFixed(1)} %`;
-}
-
-/** @param {number} position */
-function formatPosition(position) {
-  return String(Number(position.toPrecision(6)));
 }
 
 /**
@@ -557,7 +552,7 @@ function keyShapes(allKeys, ringSize) {
  * @param {number} dotRadius
  */
 function keySymbol({ key, position, owner, holders, isMisplaced }, { x, y }, dotRadius) {
-  const description = `${key} at ${formatPosition(position)}: belongs to ${owner ?? "nobody"}, ` +
+  const description = `${key} at ${formatNumber(position)}: belongs to ${owner ?? "nobody"}, ` +
     `stored at ${holders.join(", ")}`;
   const title = svg("title", {}, description);
   const centre = { cx: x.toFixed(1), cy: y.toFixed(1) };
