@@ -25,6 +25,8 @@ class AppendReply(Message):
 
 
 class Raft(Node):
+    drawn = {"protocol": "raft"}
+
     def start(self):
         self.role = "follower"
         self.term = self.disk.get("term", 0)

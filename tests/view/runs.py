@@ -2,17 +2,14 @@
 
 from functools import cache
 
-from labkit import Cluster, Node, on
-from labkit.protocols.raft.nodes.election import RequestVote
+from labkit import Cluster, Node
 from tests.view.election import Raft
 
 
 class RaftLike(Node):
-    """It handles a message of Raft, so that Raft's narrators speak for its subclasses."""
+    """Raft's narrators speak for its subclasses."""
 
-    @on(RequestVote)
-    def ignore(self, msg, sender):
-        pass
+    drawn = {"protocol": "raft"}
 
 
 @cache

@@ -6,6 +6,7 @@ from typing import Any
 
 from labkit import Cluster, Message, Node
 from labkit.catalog import current_course
+from labkit.cluster.drawn import name_protocol
 from labkit.protocols import (
     abd,
     bully,
@@ -168,6 +169,8 @@ def run(name: str, seed: int, *, faulty: bool = False) -> Cluster:
     seconds = FAULTY if faulty else STABLE
     faults = random_faults(seed, ids, seconds) if faulty else None
     cluster = Cluster(**nodes, seed=seed, faults=faults, title=name)
+    if name == "primary and backup":
+        name_protocol(cluster.trace, ("primary_backup", "rpc"))
     cluster.run(0.4 if requests else 0.2)
     if name == "snapshots" and cluster.up("n1"):
         cluster.nodes["n1"].begin("first")

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from labkit import Cluster, Node
+from labkit import Cluster, Message, Node, on
 from labkit.protocols.raft import RaftElection
 from labkit.view import Replay
-from labkit.view.director import CaptionWarning, narrators, story, transcript
+from labkit.view.director import CaptionWarning, story, transcript
 from tests.view.story_runs import run
 from tests.view.test_live import view_of
 
@@ -46,9 +46,25 @@ def test_a_course_can_define_its_own_narrator(tmp_path, monkeypatch):
     assert "n1 has the token." not in transcript(run_cluster().trace)
     use_captions(tmp_path, monkeypatch, EXAMPLE)
     assert "n1 has the token." in transcript(run_cluster().trace)
-    assert "RpcNarrator" not in [kind.__name__ for kind in narrators()], (
-        "that one belongs to the stock course"
-    )
+
+
+def test_a_courses_narrator_with_fields_speaks_only_for_programs_with_its_message(
+    tmp_path, monkeypatch
+):
+    class Pass(Message):
+        round: int
+
+    class Passing(Holder):
+        @on(Pass)
+        def take(self, msg, sender):
+            pass
+
+    source = EXAMPLE.replace("    def tell", '    fields = {"Pass": ("round",)}\n\n    def tell')
+    use_captions(tmp_path, monkeypatch, source)
+    assert "n1 has the token." not in transcript(run_cluster().trace)
+    cluster = run_cluster(Passing)
+    assert "n1 has the token." in transcript(cluster.trace)
+    assert "has the token" in str(Replay(cluster, protocol="raft").player_data()["story"])
 
 
 def test_the_narrator_that_needs_more_attributes_takes_precedence():

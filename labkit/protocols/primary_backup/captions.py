@@ -13,9 +13,8 @@ from labkit.view.director import (
     Phrase,
     duration,
     labels_only,
-    short,
-    write_operator,
 )
+from labkit.view.director.value_items import write_text
 
 
 class ViewServiceNarrator(Narrator):
@@ -93,8 +92,8 @@ class PrimaryBackupNarrator(Narrator):
         if "forward" in sent:
             forward = sent["forward"]
             match forward.message:
-                case {"request": {"command": {"key": key, "value": value} as command}}:
-                    label = f"{key} {write_operator(command)} {short(value, 8)}"
+                case {"request": {"command": {"key": _, "value": _} as command}}:
+                    label = write_text(command, 8)
                 case _:
                     label = "do this"
             words = ("{} forwards the request to {}.", node, forward.receiver)

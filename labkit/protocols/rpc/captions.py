@@ -13,6 +13,7 @@ from labkit.view.director import (
     Narrator,
     Phrase,
     RunState,
+    SendRecord,
     labels_only,
     short,
 )
@@ -49,16 +50,15 @@ class RpcNarrator(Narrator):
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):
             return None
-        received_name = step.flight.name if step.flight is not None else None
-        if received_name == "Request":
+        if _is_request(step.message):
             return [self._caption_received_request(step)]
-        if any(flight.name == "Request" for flight in step.sent):
-            return [self._caption_sent_request(step)]
-        return [] if received_name == "Reply" else None
+        for flight in step.sent:
+            if _is_request(flight.message):
+                return [self._caption_sent_request(step, flight)]
+        return [] if step.message.get("$") == "Reply" else None
 
-    def _caption_sent_request(self, step: NarratedStep) -> Caption:
+    def _caption_sent_request(self, step: NarratedStep, request: SendRecord) -> Caption:
         """Caption a client's first attempt, or a retry."""
-        request = next(flight for flight in step.sent if flight.name == "Request")
         call = (step.node, str(request.message["number"]))
         self._attempts[call] += 1
 
@@ -102,6 +102,10 @@ class RpcNarrator(Narrator):
                 why = ("It has seen this request before. It just resends the cached reply.",)
             return Caption(("{} doesn't execute it again.", server), why, nodes, labels=labels)
         return labels_only(labels)[0]
+
+
+def _is_request(message: Mapping[str, Any]) -> bool:
+    return message.get("$") == "Request" and "number" in message
 
 
 def _describe_request(message: Mapping[str, Any]) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from labkit.engine.data.values import is_number
 from labkit.view.director import (
     HEADLINE,
     Caption,
@@ -294,16 +295,19 @@ class BankTransferNarrator(Narrator):
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         node = step.node
+        if self.known == {COORDINATOR}:
+            return None  # This coordinator has no banks.
         if step.kind == "crash":
             return self._tell_crash(step) if node == COORDINATOR else None
-        if step.kind == "ok" and step.message.get("$") == "Outcome":
+        if step.kind == "ok" and _is_of_transfer(step.message) and step.message["$"] == "Outcome":
             if step.message["committed"]:
                 return [Caption(("{} learns that the transfer committed.", node), nodes=[node])]
             return [Caption(("{} learns that the transfer aborted.", node), nodes=[node])]
 
-        labels = {flight.id: _label_for_banks(flight.message) for flight in step.sent}
+        flights = [flight for flight in step.sent if _is_of_transfer(flight.message)]
+        labels = {flight.id: _label_for_banks(flight.message) for flight in flights}
         # The first message of each class that the node has sent.
-        sent = {flight.name: flight.message for flight in reversed(step.sent)}
+        sent = {flight.name: flight.message for flight in reversed(flights)}
         if step.kind == "invoke" and "Transfer" in sent:
             amount = _label_for_banks(sent["Transfer"])
             words = ("{} requests a transfer of {}.", node, amount)
@@ -323,7 +327,8 @@ class BankTransferNarrator(Narrator):
 
     def _count_vote(self, step: NarratedStep) -> None:
         vote = step.message
-        if vote.get("$") == "Vote" and (poll := self._polls.get(str(vote["transaction"]))):
+        is_vote = vote.get("$") == "Vote" and _is_of_transfer(vote)
+        if is_vote and (poll := self._polls.get(str(vote["transaction"]))):
             voters = poll.yes_voters if vote["yes"] else poll.no_voters
             voters.append(step.sender)
 
@@ -404,6 +409,31 @@ class BankTransferNarrator(Narrator):
                 chapter=chapter,
             )
         ]
+
+
+def _is_of_transfer(message: Mapping[str, Any]) -> bool:
+    """Return whether a message has the form that the captions of a transfer read."""
+    match message:
+        case {"$": "Transfer", "changes": changes}:
+            return _are_changes(changes)
+        case {"$": "Prepare", "transaction": _, "changes": changes}:
+            return _are_changes(changes)
+        case (
+            {"$": "Vote", "transaction": _, "yes": _}
+            | {"$": "Decision", "transaction": _, "commit": _}
+            | {"$": "DecisionRequest" | "Acknowledged", "transaction": _}
+            | {"$": "Outcome", "committed": _}
+        ):
+            return True
+    return False
+
+
+def _are_changes(changes: Any) -> bool:
+    """Return whether a value maps each bank to the amounts by which its accounts change."""
+    return isinstance(changes, Mapping) and all(
+        isinstance(amounts, Mapping) and all(map(is_number, amounts.values()))
+        for amounts in changes.values()
+    )
 
 
 def _label_for_banks(message: Mapping[str, Any]) -> str:

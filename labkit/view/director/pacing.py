@@ -138,7 +138,7 @@ class Pacing:
 
     Attributes:
         captions: The captions that are final.
-        last_change: The virtual time of the last fault, boot or change of a public attribute.
+        last_change: The virtual time of the last fault, boot, or change of an attribute or a disk.
     """
 
     def __init__(

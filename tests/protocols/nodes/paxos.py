@@ -58,7 +58,7 @@ class Accepted(Message):
 class Paxos(Node):
     """A process that proposes, accepts and learns."""
 
-    drawn = {"show": ["accepted_value"]}
+    drawn = {"protocol": "paxos", "show": ["accepted_value"]}
     RETRY_TIMEOUT = (0.1, 0.3)  # seconds until a proposer tries again, times how often it has tried
 
     def start(self):

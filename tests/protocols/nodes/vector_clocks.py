@@ -24,6 +24,8 @@ class Process(Node):
     Subclass it, and say what it does in `started` and `received`.
     """
 
+    drawn = {"protocol": "vector_clocks"}
+
     def start(self):
         """Initially all clocks are zero."""
         self.vt = dict.fromkeys(sorted([self.id, *self.peers]), 0)
