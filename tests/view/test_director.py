@@ -143,6 +143,8 @@ def test_a_missing_reply_is_captioned_only_if_the_request_needs_one():
         pass
 
     class Member(Node):
+        drawn = {"protocol": "causal_delivery"}
+
         def start(self):
             self.shown = []
 

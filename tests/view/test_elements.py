@@ -118,7 +118,7 @@ def test_a_crashed_node_keeps_only_its_durable_elements():
     assert [element["title"] for element in elements["server"]] == ["sign"]
 
 
-class Forgetful(Node):
+class Forgetful(RaftLike):
     def start(self):
         self.log = [[1, "stored"], [1, "only in memory"]]
         self.commit_index = 1
@@ -224,13 +224,8 @@ def test_a_group_must_name_nodes_of_its_own(groups, error):
 
 
 def test_an_absurd_queue_length_is_not_drawn():
-    class Order(Message):
-        number: int
-
     class Swamped(Node):
-        @on(Order)
-        def order(self, msg, sender):
-            self.queue += 1
+        drawn = {"protocol": "load_balancing"}
 
         def start(self):
             self.queue = 3 if self.id == "n1" else 10**15

@@ -3,7 +3,6 @@
 import importlib
 import json
 import pkgutil
-from pathlib import Path
 
 import msgspec
 import pytest
@@ -16,7 +15,7 @@ from labkit.cluster.drawn import declared_drawn
 from labkit.engine.trace.trace import Trace
 from labkit.protocols.raft import RaftElection, RaftLog, RaftPart
 from labkit.view import Replay
-from labkit.view.director import Focus, narrators, say, story, transcript
+from labkit.view.director import narrators, say, story, transcript
 from labkit.view.director.protocols import protocols_of
 from tests.view import story_runs
 
@@ -179,18 +178,23 @@ def test_a_saved_trace_with_an_unknown_protocol_has_the_default_captions(protoco
     trace = run("RequestVote", *ELECTION).trace
     default_captions = transcript(trace)
     trace.drawn = {id: {"protocol": protocol} for id in trace.nodes}
-    saved = Trace.open(trace.save(tmp_path / "run.jsonl"))
+    trace.save(tmp_path / "run.jsonl")
+    saved = Trace.open(tmp_path / "run.jsonl")
     assert transcript(saved) == default_captions
     assert Replay(saved).html()
 
 
-def test_a_saved_trace_keeps_its_protocol_and_an_older_one_can_be_given_one(tmp_path):
+def test_a_saved_trace_keeps_its_protocol_and_one_without_can_be_given_it(tmp_path):
     trace = elect().trace
-    assert transcript(Trace.open(trace.save(tmp_path / "new.jsonl"))) == transcript(trace)
+    captions = transcript(trace)
+    trace.save(tmp_path / "named.jsonl")
+    assert transcript(Trace.open(tmp_path / "named.jsonl")) == captions
 
-    older = Trace.open(Path(__file__).parents[1] / "stored" / "trace-1.jsonl")
-    assert protocols_of(older) == []
-    assert story(older, Focus(protocol="raft"))["problems"] == []
+    trace.drawn = {id: {"show": []} for id in trace.nodes}
+    trace.save(tmp_path / "unnamed.jsonl")
+    unnamed = Trace.open(tmp_path / "unnamed.jsonl")
+    assert RAFT_SENTENCE not in transcript(unnamed)
+    assert transcript(unnamed, protocol="raft") == captions
 
 
 def test_the_trace_of_a_part_keeps_the_protocol_that_is_named_for_it():
@@ -209,7 +213,7 @@ class Unnamed(RaftElection):
     drawn = {"protocol": "gossip"}
 
 
-PART = Part("calm", "A calm run", 1, lambda s: s.run(0.5), (), size=3)
+PART = Part("calm", "A calm run", 1, lambda s: s.cluster.run(0.5), (), size=3)
 
 
 @pytest.mark.parametrize(

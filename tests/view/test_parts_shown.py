@@ -9,7 +9,7 @@ SERVERS = ("n1", "n2", "n3")
 
 
 class Server(Node):
-    drawn = {"part": "raft"}
+    drawn = {"part": "raft", "protocol": "raft"}
 
     def start(self):
         self.raft = self.part("raft", RaftElection, peers=SERVERS)

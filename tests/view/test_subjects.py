@@ -9,9 +9,8 @@ from labkit import Cluster, Node, on
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.raft.nodes.log import RequestVote
 from labkit.view import Replay
-from labkit.view.director import HEADLINE, Focus, RunState, say, story
+from labkit.view.director import HEADLINE, Focus, say, story
 from labkit.view.director.colours import TINTS, Palette
-from labkit.view.director.narrator_set import NarratorSet, narrators
 
 
 def holding(values, *, first=None, drawn=None, topology=None, **attributes) -> Cluster:
@@ -158,16 +157,3 @@ def test_only_a_lone_flag_or_a_large_picture_gets_a_subject_unasked():
     assert last_labels(holding([True], first=False)) == [("held: yes", "tint1")]
     assert last_labels(holding([True], first=False, other=1)) == [("", None)]
     assert set(last_labels(holding([5] * 10, topology=nx.path_graph(10), x=1))) == {("5", "tint1")}
-
-
-@pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("value", [0.5, "trying", ["n1"], {"n1": 1}, []])
-def test_no_single_attribute_summons_a_narrator(value):
-    trace = Cluster(Node, size=1).trace
-    items = [names for narrator in narrators() for names in narrator.names.values()]
-    for name in set().union(*items):
-        run = RunState(["n1"], {})
-        run.state["n1"] = {name: value}
-        matches = NarratorSet(run, trace).matching("n1")
-        # A narrator without names reads only messages.
-        assert not [narrator for narrator in matches if narrator.names], name

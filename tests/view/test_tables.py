@@ -58,8 +58,8 @@ class Helper:
     count: int = 0
 
 
-def booted(**attributes) -> Cluster:
-    class Holder(Node):
+def booted(base=Node, **attributes) -> Cluster:
+    class Holder(base):
         def start(self):
             vars(self).update(attributes)
 
@@ -152,7 +152,7 @@ def test_a_narrators_drawing_hides_no_attribute_unless_the_class_says_so(declare
         number: int
 
     class Server(Node):
-        drawn = declared
+        drawn = declared | {"protocol": "load_balancing"}
 
         def start(self):
             self.queue = 2
@@ -403,7 +403,7 @@ def test_raft_logs_keep_their_no_ops_and_disagree_by_term():
 
 def test_a_log_tells_discarded_applied_committed_and_stored_entries_apart():
     log = [(1, "b"), (1, "c"), (2, "d")]
-    row, *_ = last_elements(booted(log=log, discarded=1, last_applied=2, commit_index=3))
+    row, *_ = last_elements(booted(RaftLike, log=log, discarded=1, last_applied=2, commit_index=3))
     assert row["commit"] == 3
     assert row["cells"] == [
         {"head": 1, "discarded": True},
@@ -414,7 +414,7 @@ def test_a_log_tells_discarded_applied_committed_and_stored_entries_apart():
 
 
 def test_a_log_that_is_all_discarded_does_not_look_empty():
-    row, *_ = last_elements(booted(log=[], discarded=2, commit_index=2))
+    row, *_ = last_elements(booted(RaftLike, log=[], discarded=2, commit_index=2))
     assert row["cells"] == [{"head": 1, "discarded": True}, {"head": 2, "discarded": True}]
 
 
@@ -422,14 +422,16 @@ def test_a_log_that_is_all_discarded_does_not_look_empty():
     ("log", "commit_index", "index"), [([(1, "a")], -1, 0), ([(0, None), (1, "a")], 0, 1)]
 )
 def test_a_log_has_the_indices_that_its_program_uses(log, commit_index, index):
-    row, *_ = last_elements(booted(log=log, commit_index=commit_index))
+    row, *_ = last_elements(booted(RaftLike, log=log, commit_index=commit_index))
     assert [cell["head"] for cell in row["cells"] if "tentative" in cell] == [index]
 
 
 @pytest.mark.parametrize(("next_index", "indices"), [(2, [0, 1]), (3, [1, 2])])
 def test_a_leaders_next_index_shows_whether_its_placeholder_counts(next_index, indices):
     log = [(0, None), (1, "a")]
-    cluster = booted(log=log, commit_index=0, role="leader", next_index={"n2": next_index})
+    cluster = booted(
+        RaftLike, log=log, commit_index=0, role="leader", next_index={"n2": next_index}
+    )
     row, *_ = last_elements(cluster)
     assert list(texts(row)) == indices
 
@@ -463,7 +465,7 @@ def test_a_new_view_with_requests_lists_the_choices_for_a_bad_option(options, ch
     ],
 )
 def test_the_keys_that_a_violation_cites_are_the_last_to_go(attributes, cited, heads):
-    cluster = booted(**attributes, other=list(range(40)))
+    cluster = booted(RaftLike, **attributes, other=list(range(40)))
     evidence = [Evidence(text="It is wrong", seq=0, attribute=cited, key=key) for key in (5, 4, 6)]
     cluster.trace.marks.append(Violation("wrong", evidence=evidence).mark(0))
     rows = last_elements(cluster)

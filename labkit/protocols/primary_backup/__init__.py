@@ -1,1 +1,1 @@
-"""Captions for primary-backup replication, which students implement themselves."""
+"""Captions for a primary with a backup, which students implement themselves."""

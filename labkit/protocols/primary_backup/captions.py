@@ -1,4 +1,4 @@
-"""Captions for primary-backup replication: who is the primary, and what it forwards."""
+"""Captions for a primary with a backup: who is the primary, and what it forwards."""
 
 from __future__ import annotations
 

@@ -9,7 +9,6 @@ from typing import Any
 
 from labkit.catalog.plugins import protocol_names
 from labkit.cluster.drawn import EXPECTED_VALUES, as_names, is_valid
-from labkit.engine.trace.descriptions import join_names
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view.director.templates import short
@@ -37,6 +36,6 @@ def unknown_protocol(names: Iterable[str]) -> str:
         if name not in protocol_names():
             return (
                 f"labkit has no captions for a protocol {short(name)!r}. Leave `protocol` out for "
-                f"the default captions, or choose from {join_names(protocol_names())}."
+                f"the default captions, or choose from {', '.join(protocol_names())}."
             )
     return ""
