@@ -68,7 +68,8 @@ class Hunt(Part):
             with them. Their file, like the bug's, may import only what a solution may.
         bug: A node class that overrides some methods of a design.
         catch: A rule that the system violates once the test has proven a bug, with the proof as
-            its evidence. A run is judged up to there. With a correct design, it gives no mark.
+            its evidence. A run is judged up to there, and drawn up to the last step that is cited.
+            With a correct design, it gives no mark.
         misses: Rules with `on_end` handlers, which say why a run with the bug had no catch. The
             first of them that any standard run violates is reported.
         runs: The number of standard runs, which is even.
@@ -137,23 +138,27 @@ class Hunt(Part):
         return finding is not None and finding.rule == self.catch.title
 
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
-        """Judge the seeds by the rules. Whichever they are, a standard run must have a catch."""
-        passed_runs = {} if judge.passed_runs is None else judge.passed_runs
-        judge = replace(judge, passed_runs=passed_runs)
+        """Judge the seeds by the rules. A single seed gets a report on its own run.
+
+        Whichever several seeds are given, a standard run must have a catch.
+        """
+        judge = replace(judge, passed_runs={} if judge.passed_runs is None else judge.passed_runs)
+        if len(seeds) == 1:
+            return self._judge_one_run(judge, seeds[0])
+
         # A miss in a whole check is reported at once, without the runs of the correct designs.
         seeds = sorted(seeds, key=lambda seed: seed not in self.bug_seeds)
         first_seeds = self.bug_seeds if set(self.bug_seeds) <= set(seeds) else seeds
         result = super().judge(judge, first_seeds)
 
         findings: dict[int, Finding] = {}
-        # Whoever has chosen a seed wants to hear about that run, so it comes first.
+        # Whoever has chosen some seeds wants to hear about those runs, so they come first.
         for seed in sorted(self.bug_seeds, key=lambda seed: seed not in seeds):
             if result.passed and seed not in first_seeds:
                 result = replace(super().judge(judge, [seed]), runs=result.runs + 1)
             if not result.passed:
                 return result
-            report, _ = passed_runs[self.name, seed]
-            findings[seed], _ = report.observation
+            findings[seed] = self._finding(judge, seed)
             if findings[seed].rule == self.catch.title:
                 result = super().judge(judge, seeds)
                 return (
@@ -163,6 +168,34 @@ class Hunt(Part):
         titles = [rule.title for rule in (*self.misses, UNCAUGHT)]
         ranks = {seed: (seed not in seeds, titles.index(findings[seed].rule)) for seed in findings}
         return self._missed(judge, result, min(ranks, key=ranks.__getitem__))
+
+    def _judge_one_run(self, judge: Judge, seed: int) -> PartResult:
+        result = super().judge(judge, [seed])
+        if not result.passed:
+            return result
+        if not has_bug(seed):
+            message = f"with seed {seed} the system is correct, and your test raises no false alarm"
+            return replace(result, message=f"{message}. Seed {seed - 1} has the bug")
+        finding = self._finding(judge, seed)
+        if finding.rule == self.catch.title:
+            return self._caught(judge, result, seed, finding)
+
+        other_seeds = [other for other in self.bug_seeds if other != seed]
+        for run in self.all_runs(judge.build, other_seeds):
+            if self.is_caught_in(run):
+                message = (
+                    f"with seed {seed}, {finding.message}. Your test catches the bug with seed "
+                    f"{run.plan.seed}, and one catch is enough"
+                )
+                return replace(result, message=message)
+        return self._missed(judge, result, seed)
+
+    def _finding(self, judge: Judge, seed: int) -> Finding:
+        """Return how a run with the bug has ended, once it has passed the rules."""
+        assert judge.passed_runs is not None
+        report, _ = judge.passed_runs[self.name, seed]
+        finding: Finding = report.observation[0]
+        return finding
 
     def judge_further(self, judge: Judge, seeds: Sequence[int], standard: PartResult) -> PartResult:
         """Make further runs, as `Part` does. A pass still tells of the catch."""
@@ -178,7 +211,7 @@ class Hunt(Part):
         if judge.is_interactive:
             run = self.run(judge.build, seed)
             if isinstance(run, _HuntRun) and run.finding and self.is_caught_in(run):
-                catch = Counterexample(violation=run.finding, run=run, seed=seed)
+                catch = Counterexample(violation=_at_proof(run.finding, run), run=run, seed=seed)
         survived = replace(result.survived, caught=frozenset({self.name}))
         message = f"caught with seed {seed}: {finding.message}"
         return replace(result, message=message, survived=survived, catch=catch)
@@ -196,6 +229,12 @@ class Hunt(Part):
         return replace(failure, kind=MISS, counterexample=replace(failure.counterexample, test=""))
 
 
+def _at_proof(catch: Violation, run: Run) -> Violation:
+    """Move a catch to the end of its evidence. The faults between there and an alarm are noise."""
+    seq = max((fact.seq for fact in catch.evidence), default=catch.seq)
+    return replace(catch, seq=seq, time=run.trace[seq].time)
+
+
 @dataclass(frozen=True, eq=False, kw_only=True)
 class _HuntExperiment(Experiment):
     """Gives the runs of a pair the same random numbers, and takes no catch for a violation."""
@@ -208,7 +247,9 @@ class _HuntExperiment(Experiment):
         design = hunt.designs[pair % len(hunt.designs)]
         extensions = {hunt.subject: (hunt.bug, design) if has_bug(seed) else (design,)}
         build = partial(build_cluster, self.program, extensions=extensions)
-        extended = replace(self, program=build)
+        # The part's title is about the bug.
+        title = self.title if has_bug(seed) else "A correct system"
+        extended = replace(self, program=build, title=title)
         return Experiment.make(extended, pair, faults, variation)
 
     def scenario_for(

@@ -138,3 +138,25 @@ def test_a_catch_in_a_correct_design_gives_no_mark() -> None:
 def test_an_invalid_hunt_is_refused(change: dict[str, Any], problem: str) -> None:
     with pytest.raises(LabkitError, match=problem):
         suite_of(replace(HUNT, **change))
+
+
+def test_a_single_seed_gets_the_report_on_its_own_run() -> None:
+    without_bug = judge(program(pause="0"), seeds=[13])
+    assert without_bug.passed and "seed 13 the system is correct" in without_bug.message
+    miss = judge(program(pause="0"), seeds=[14])
+    assert not miss.passed and miss.seed == 14
+    assert judge(program(), seeds=[14]).message.startswith("caught with seed 14")
+
+
+def test_a_single_run_without_a_catch_says_which_run_has_one() -> None:
+    lucky = program(pause="self.random.choice([0, 2])")
+    runs = HUNT.all_runs(suite_of().build(lucky), range(6, 40, 2))
+    seed = next(run.plan.seed for run in runs if not HUNT.is_caught_in(run))
+    result = judge(lucky, seeds=[seed])
+    assert result.passed
+    assert re.match(rf"with seed {seed}, .* did not catch it.* with seed [024]\b", result.message)
+
+
+def test_the_replay_of_a_correct_system_is_not_titled_after_the_bug() -> None:
+    result = judge(program(condition="True"), seeds=[1])
+    assert result.counterexample.trace.title == "A correct system"
