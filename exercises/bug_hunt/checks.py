@@ -78,8 +78,8 @@ def hunt(name, title, bug, runs=6):
         subject="Replica",
         designs=systems.DESIGNS,
         bug=bug,
-        catch=caught,
-        misses=(noticed, provoked(name)),
+        catch=caught(name),
+        misses=(noticed(name), provoked(name)),
     )
 
 

@@ -1,11 +1,12 @@
-"""Says why an alarm proves nothing, and what a test has not yet tried."""
+"""Says why an alarm proves nothing, what a test has not yet tried, and what has caused a bug."""
 
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Iterator
 from itertools import combinations, pairwise
 
-from labkit.authoring import Cause, id_list
+from labkit.authoring import Cause, Evidence, Step, cite, id_list
 
-from .history import REPLY_SECONDS, History, Outage, Request, cite_outage
+from .history import REPLICAS, REPLY_SECONDS, ROUNDING, History, Outage, Proof, Request, cite_outage
 
 # --- Why the cited requests are legal
 
@@ -25,11 +26,13 @@ def why_legal(history: History, cited: list[Request]) -> Cause:
         f"op {read.op} has every value of {read.key} that was acknowledged before it began, each "
         "once, and in a possible order"
     )
+    if any(append.key == read.key for append in history.repeated_appends()):
+        hint += ". An append of a value that the list has already changes nothing"
     return Cause("legal", hint, [read.cite_end(), read.cite_begin()])
 
 
 def _only_appends(cited: list[Request]) -> Cause:
-    hint = "an acknowledged append proves nothing by itself. Cite the read that contradicts it"
+    hint = "an acknowledged append proves nothing by itself. If a read contradicts it, cite that"
     return Cause("only-appends", hint, [request.cite_end() for request in cited])
 
 
@@ -40,10 +43,9 @@ def _why_silent(history: History, request: Request) -> Cause:
             f"{request.op}. During any fault, even at another replica, no reply is promised"
         )
         return Cause("during-fault", hint, [request.cite_end(), cite_outage(outage)])
-    seconds = history.past.now - request.sent.time
-    hint = (
-        f"op {request.op} has waited for {seconds:.3g} s, and a reply may take {REPLY_SECONDS:g} s"
-    )
+    # Rounding up could turn the wait into the very time that it falls short of.
+    seconds = math.floor((history.past.now - request.sent.time + ROUNDING) * 1000) / 1000
+    hint = f"op {request.op} has waited for {seconds:g} s, and a reply may take {REPLY_SECONDS:g} s"
     return Cause("impatient", hint, [request.cite_end()])
 
 
@@ -127,6 +129,7 @@ def _why_open(read: Request, append: Request) -> Cause:
 Ingredient = tuple[str, Callable[["Attempts"], object]]
 # A read so soon after an event can still meet its effects in any of the faulty stores.
 SOON = 0.5  # seconds
+PARTS_WITHOUT_FAULTS = ("a", "c")
 
 
 class Attempts:
@@ -137,7 +140,9 @@ class Attempts:
         self.crashes = [outage for outage in history.outages if outage.kind == "down"]
         self.restarts = [crash for crash in self.crashes if crash.end <= history.past.now]
         self.partitions = [outage for outage in history.outages if outage.kind == "isolated"]
-        self._last_reads = {read.key: read for read in history.reads}
+        # What a test has tried includes the reads that got no reply.
+        self.reads = [request for request in history.requests if not request.is_append]
+        self._last_reads = {read.key: read for read in self.reads}
 
     def summary(self) -> str:
         counts: dict[str, list] = {
@@ -203,12 +208,23 @@ def _reads_acknowledged(tried: Attempts) -> bool:
     return any(tried.is_read_after(each.key, each.reply_time) for each in tried.acknowledged())
 
 
-def _repeats_read(tried: Attempts) -> bool:
-    reads = sorted(tried.history.reads, key=lambda read: (read.node, read.key))
-    return any(
-        (first.node, first.key) == (second.node, second.key)
-        and second.sent.time - first.reply_time < SOON
+def _repeated_reads(tried: Attempts) -> list[tuple[Request, Request]]:
+    """Return the pairs of reads of one key at one replica that follow each other quickly."""
+    reads = sorted(tried.reads, key=lambda read: (read.node, read.key))
+    return [
+        (first, second)
         for first, second in pairwise(reads)
+        if (first.node, first.key) == (second.node, second.key)
+        if second.sent.time - min(first.reply_time, first.deadline) < SOON
+    ]
+
+
+def _appends_between_reads(tried: Attempts) -> bool:
+    first_ended = {key: tried.history.appends_to(key) for key in {read.key for read in tried.reads}}
+    return any(
+        first.begin < append.end < second.begin
+        for first, second in _repeated_reads(tried)
+        for append in first_ended[first.key]
     )
 
 
@@ -257,7 +273,7 @@ def _appends_inside(tried: Attempts) -> list[Request]:
 
 
 def _reads_appended_inside(tried: Attempts) -> bool:
-    last_reads = {(read.key, read.node): read for read in tried.history.reads}
+    last_reads = {(read.key, read.node): read for read in tried.reads}
     return any(
         read.key == append.key and read.node != append.node and read.begin > append.begin
         for append in _appends_inside(tried)
@@ -313,10 +329,26 @@ def _asks_old_leader(tried: Attempts) -> bool:
     )
 
 
+def advice(part: str, tried: Attempts, *, has_tried_all: bool) -> str:
+    """Return what else may help a test that has not provoked the bug of a part, or ""."""
+    if repeated := tried.history.repeated_appends():
+        first = repeated[0]
+        return (
+            f"Op {first.op} appends {first.value} to {first.key} again, which changes nothing in "
+            "a correct store. Give every append a new value"
+        )
+    if not has_tried_all:
+        return ""
+    if part in PARTS_WITHOUT_FAULTS:
+        return "Send more requests, and vary the pauses between them"
+    return "Repeat your faults, and vary when they begin and how long they last"
+
+
 _READ: Ingredient = (
     "it never read a key after an append to it had been acknowledged",
     _reads_acknowledged,
 )
+_ANSWER: Ingredient = ("none of its reads got a reply", lambda tried: tried.history.reads)
 _CRASH: Ingredient = ("it never crashed a replica", lambda tried: tried.crashes)
 _RESTART: Ingredient = ("it never restarted a replica", lambda tried: tried.restarts)
 _PARTITION: Ingredient = ("it never isolated a replica", lambda tried: tried.partitions)
@@ -325,34 +357,58 @@ _LEADER: Ingredient = (
     Attempts.isolated_leaders,
 )
 _OUTSIDE: Ingredient = (
-    "no other replica acknowledged an append while the leader was isolated",
+    "with the leader isolated, it never both sent an append to another replica and got the reply",
     _appends_outside,
 )
 
 # For each bug, what brings it out, from the simple to the specific.
 INGREDIENTS: dict[str, list[Ingredient]] = {
-    "a": [_READ, ("it never read one key twice at one replica in quick succession", _repeats_read)],
+    "a": [
+        _READ,
+        _ANSWER,
+        ("it never read one key twice at one replica in quick succession", _repeated_reads),
+        (
+            "no new value of a key was acknowledged between two quick reads of it at one replica",
+            _appends_between_reads,
+        ),
+    ],
     "b": [
         _READ,
+        _ANSWER,
         _CRASH,
         _RESTART,
         ("it never had two replicas down at the same time", _crashes_together),
-        ("after a restart, it never read what it had appended just before", _reads_across_restart),
+        (
+            (
+                "after a restart, it never read a key for which an append had been acknowledged in "
+                f"the {SOON:g} s before the crash"
+            ),
+            _reads_across_restart,
+        ),
     ],
     "c": [
         _READ,
+        _ANSWER,
         ("no two acknowledged appends to one key overlapped in time", _overlapping_appends),
         ("it never read a key after overlapping appends to it", _reads_overlapping),
     ],
     "d": [
         _READ,
+        _ANSWER,
         _PARTITION,
         _LEADER,
         _OUTSIDE,
-        ("it never asked an isolated leader for what the others had appended", _reads_inside),
+        (
+            (
+                "it never asked an isolated leader for what it had appended at the others during "
+                "that partition"
+            ),
+            _reads_inside,
+        ),
     ],
     "e": [
         _READ,
+        _ANSWER,
         _PARTITION,
         _LEADER,
         ("it never sent an append to an isolated leader", _appends_inside),
@@ -360,6 +416,7 @@ INGREDIENTS: dict[str, list[Ingredient]] = {
     ],
     "f": [
         _READ,
+        _ANSWER,
         ("no fault was in force while an append was under way", _disturbed_appends),
         ("it never read a key after a fault had disturbed an append to it", _reads_disturbed),
         ("it never sent an append to an isolated leader", _appends_inside),
@@ -381,6 +438,7 @@ INGREDIENTS: dict[str, list[Ingredient]] = {
     ],
     "h": [
         _READ,
+        _ANSWER,
         _PARTITION,
         _LEADER,
         _OUTSIDE,
@@ -394,3 +452,89 @@ INGREDIENTS: dict[str, list[Ingredient]] = {
         ),
     ],
 }
+
+
+# --- Which faults have brought out a bug, among the many that a test may inject
+
+MAJORITY = 2
+
+
+def cite_causes(part: str, history: History, proof: Proof) -> list[Evidence]:
+    """Cite the one or two faults to which the bug of a part has reacted."""
+    last = max(proof.requests, key=lambda request: request.end)
+    end = last.sent.time if proof.kind == "silent" else last.reply_time
+    appends = [each for each in history.appends_to(last.key) if each.value == proof.value]
+    appended = min([end, *(append.reply_time for append in appends)])
+    restarts: list[Step] = []
+    outages: list[Outage] = []
+
+    if part == "b":
+        restarts = _forgetful_restarts(history, last.key, proof.value, end)[-MAJORITY:]
+    if part in ("d", "h"):
+        outages = [each for each in Attempts(history).isolated_leaders() if each.begin < appended]
+    if part in ("e", "f"):
+        outages = _partitions_if_any(
+            [
+                outage
+                for append in appends
+                for outage in history.outages
+                if outage.begin < appended and outage.end > append.sent.time
+            ]
+        )
+    if part == "g":
+        earlier = [outage for outage in history.outages if outage.begin < end]
+        own = [each for each in earlier if (each.node, each.kind) == (last.node, "isolated")]
+        outages = own or earlier
+    if part == "h":
+        restarts = list(_disloyal_restarts(history, last.key, end))
+        restarts = sorted(restarts, key=lambda boot: boot.seq)[-1:]
+
+    evidence = [cite(boot, f"{boot.node} restarts") for boot in restarts]
+    return evidence + [fact for outage in outages[-1:] for fact in _cite(history, outage, end)]
+
+
+def _partitions_if_any(outages: list[Outage]) -> list[Outage]:
+    return [outage for outage in outages if outage.kind == "isolated"] or outages
+
+
+def _cite(history: History, outage: Outage, now: float) -> list[Evidence]:
+    """Cite the fault itself, which follows the nemesis's order at once."""
+    faults = history.past.trace.select("crash" if outage.kind == "down" else "partition")
+    events = [event for event in faults if event.seq > outage.ordered.seq]
+    if outage.kind == "down":
+        return [cite(event, f"{event.node} crashes") for event in events[:1]]
+    others = " and ".join(node for node in REPLICAS if node != outage.node)
+    duration = "from here on" if outage.end > now else f"for {outage.end - outage.begin:.3g} s"
+    text = f"{duration}, the network cuts {outage.node} off from {others}"
+    return [cite(event, text) for event in events[:1]]
+
+
+def _forgetful_restarts(history: History, key: str, value: int | None, end: float) -> list[Step]:
+    """Return, in order, each replica's first restart after it has last had a value in a list."""
+    restarts = []
+    for node in REPLICAS:
+        messages = [*history.past.sent(node, "Copy"), *history.past.received(node, "Copy")]
+        copies = [copy for copy in messages if copy["key"] == key and value in copy["values"]]
+        times = [copy.time for copy in copies if copy.time < end]
+        boots = history.past.boots(node, since=max(times, default=end))
+        restarts += [boot for boot in boots[:1] if boot.time < end]
+    return sorted(restarts, key=lambda boot: boot.seq)
+
+
+def _disloyal_restarts(history: History, key: str, end: float) -> Iterator[Step]:
+    """Yield the restarts after which a replica has accepted a list against its promise."""
+    for node in REPLICAS:
+        promise = [0, ""]
+        boot = None
+        for step in history.past.steps(node):
+            if step.time > end:
+                break
+            if step.cause == "boot":
+                boot = step
+            promise = step.written.get("promise", promise)
+            copy = step.message
+            if boot is None or copy is None or copy.kind != "Copy" or copy["key"] != key:
+                continue
+            is_granted = any(sent.kind == "Answer" and sent["is_granted"] for sent in step.sent)
+            if is_granted and copy["version"][:2] < promise:
+                yield boot

@@ -101,12 +101,16 @@ class Outage(NamedTuple):
 
 
 class Proof(NamedTuple):
-    """A broken guarantee. An alarm must cite the `requests`, and may cite appends besides."""
+    """A broken guarantee. An alarm must cite the `requests`, and may cite appends besides.
+
+    `value` is the one that a list lacks or repeats, if the proof is about a list.
+    """
 
     kind: str
     sentence: str
     requests: list[Request]
     evidence: list[Evidence]
+    value: int | None = None
 
 
 class History:
@@ -130,6 +134,18 @@ class History:
     def appends_to(self, key: str) -> list[Request]:
         """Return one append of each value to a key: the first to end, if any has ended."""
         return list(self._first_ended[key].values())
+
+    def repeated_appends(self) -> list[Request]:
+        """Return the appends of a value that has been sent to the same key before."""
+        begun = self._first_begun
+        return [append for append in self.appends if begun[append.key][append.value] is not append]
+
+    def last_step_of(self, proof: Proof) -> Step | None:
+        """Return the tester's first step in which it can know of a proof, if it takes one."""
+        last = max(proof.requests, key=lambda request: request.end)
+        if proof.kind != "silent":
+            return last.answered
+        return next(iter(self.past.steps("tester", since=last.deadline - ROUNDING)), None)
 
     def outage_during(self, request: Request) -> Outage | None:
         """Return the first fault that is in force between a request's sending and its deadline."""
@@ -163,9 +179,6 @@ class History:
             "no fault is in force"
         )
         evidence = [request.cite_begin(f", and has no reply after {REPLY_SECONDS:g} s")]
-        earlier = [outage for outage in self.outages if outage.end <= request.sent.time]
-        if own_outages := [outage for outage in earlier if outage.node == request.node]:
-            evidence.append(cite_outage(own_outages[-1]))
         return Proof("silent", sentence, [request], evidence)
 
     def _wrong_values(self, read: Request) -> Proof | None:
@@ -180,7 +193,7 @@ class History:
                 sentence = f"op {read.op} returns the value {value} more than once"
                 evidence = [read.cite_end(f", which repeats {value}", [value]), read.cite_begin()]
                 evidence += begun[value].cite_whole(until=read.end)
-                return Proof("duplicate", sentence, [read], evidence)
+                return Proof("duplicate", sentence, [read], evidence, value)
             seen.add(value)
         for append in self.appends_to(read.key):
             if append.end < read.begin and append.value not in seen:
@@ -193,7 +206,7 @@ class History:
                     append.cite_end(),
                 ]
                 evidence += [read.cite_begin(), append.cite_begin()]
-                return Proof("missing", sentence, [read], evidence)
+                return Proof("missing", sentence, [read], evidence, append.value)
         return None
 
     def _wrong_order(self, read: Request) -> Proof | None:
@@ -214,7 +227,7 @@ class History:
                 )
                 evidence = [read.cite_end(about=[newer.value, older.value])]
                 evidence += [older.cite_end(), newer.cite_begin()]
-                return Proof("order", sentence, [read], evidence)
+                return Proof("order", sentence, [read], evidence, older.value)
         return None
 
 
@@ -228,7 +241,9 @@ def _disagreement(reads: list[Request]) -> Proof | None:
                 "is the beginning of the other"
             )
             evidence = [longer.cite_end(), shorter.cite_end()]
-            return Proof("fork", sentence, [shorter, longer], evidence)
+            first, second = sorted((shorter, longer), key=lambda read: read.end)
+            lost = next((value for value in first.values if value not in second.values), None)
+            return Proof("fork", sentence, [shorter, longer], evidence, lost)
 
     earlier: Request | None = None  # of the longer reads, the first to end
     for _, group in groupby(longest_first, key=lambda read: len(read.values)):
@@ -239,7 +254,8 @@ def _disagreement(reads: list[Request]) -> Proof | None:
                 f"op {later.op} returns less than op {earlier.op}, which ended before it began"
             )
             evidence = [later.cite_end(), earlier.cite_end(), later.cite_begin()]
-            return Proof("shrunk", sentence, [earlier, later], evidence)
+            lost = earlier.values[len(later.values)]
+            return Proof("shrunk", sentence, [earlier, later], evidence, lost)
         earlier = min(filter(None, [earlier, *equals]), key=lambda read: read.end)
     return None
 

@@ -3,12 +3,14 @@
 from labkit.authoring import Rule, Violation, cite
 from labkit.authoring import id_list as listed
 
-from .diagnose import INGREDIENTS, Attempts, why_legal
-from .history import REPLICAS, REQUESTS, History, cite_outage
+from .diagnose import INGREDIENTS, Attempts, advice, cite_causes, why_legal
+from .history import REPLICAS, REQUESTS, History
 
 MAX_CITED = 2
+KEY_FACTS = (
+    3  # of a proof. A diagram may have no room for the rest, beside the causes and the alarm.
+)
 MAX_REQUESTS = 3_000  # With many more, the replicas would use up the steps of a run.
-RECENT = 1.0  # seconds before an alarm in which a crash is part of the catch
 SLOW_REPLY = 0.2  # seconds; a student's timeout may well be shorter than a reply that takes longer
 RECEIVERS = {
     **dict.fromkeys(REQUESTS, REPLICAS),
@@ -26,8 +28,6 @@ proven = Rule(
     "Proof",
     "An alarm cites one or two of the tester's requests, and these prove a broken guarantee.",
 )
-caught = Rule("Store's guarantees", "The store is linearizable, and replies in time.")
-noticed = Rule("Noticed", "The tester raises an alarm if its requests prove a bug.")
 
 
 @well_formed.on_send()
@@ -79,45 +79,61 @@ def check_alarm(past, alarm):
     if history.proof_in(cited):
         return None
     message = f"false alarm: a correct store may treat {name_ops(numbers)} in just this way"
-    evidence = [cite(alarm.step, f"the alarm cites {name_ops(numbers)}")]
+    evidence = [cite(alarm, f"the alarm cites {name_ops(numbers)}")]
     return why_legal(history, cited).violation(message, ["tester"], evidence)
 
 
-@caught.on_send("Alarm")
-def check_catch(past, alarm):
-    history = History(past)
-    proof = history.proof_in(cited_requests(history, alarm))
-    if proof is None:
-        return None
-    evidence = [*proof.evidence, cite(alarm.step, "your test raises the alarm")]
-    # The diagram finds the partitions by itself, but not the crash of a replica that it omits.
-    crashes = [outage for outage in history.outages if outage.kind == "down"]
-    evidence += [cite_outage(crash) for crash in crashes[-1:] if past.now - crash.end < RECENT]
-    return Violation(proof.sentence, ["tester"], diagnosis=proof.kind, evidence=evidence)
+def caught(part):
+    """Return the rule that the store of a part violates once an alarm has proven its bug."""
+    rule = Rule("Store's guarantees", "The store is linearizable, and replies in time.")
+
+    @rule.on_send("Alarm")
+    def check_catch(past, alarm):
+        history = History(past)
+        proof = history.proof_in(cited_requests(history, alarm))
+        if proof is None:
+            return None
+        last_step = history.last_step_of(proof) or alarm.step
+        evidence = [*proof.evidence[:KEY_FACTS], *cite_causes(part, history, proof)]
+        # A catch is drawn up to its last evidence, so a much later alarm is left out.
+        if last_step.time == alarm.time:
+            evidence.append(cite(alarm, "your test raises the alarm"))
+        elif proof.kind == "silent":
+            evidence.append(cite(last_step, f"the reply to op {proof.requests[0].op} is overdue"))
+        evidence += proof.evidence[KEY_FACTS:]
+        return Violation(proof.sentence, ["tester"], diagnosis=proof.kind, evidence=evidence)
+
+    return rule
 
 
 def is_slow_read(request):
     return request.is_answered_read and request.reply_time - request.sent.time > SLOW_REPLY
 
 
-@noticed.on_end
-def check_noticed(past):
-    history = History(past)
-    # The trace does not say whether a call had timed out, so prefer replies that came promptly.
-    prompt = [request for request in history.requests if not is_slow_read(request)]
-    proof = history.proof_in(prompt) or history.proof_in(history.requests)
-    if proof is None:
-        return None
-    message = f"your test provoked the bug, but raised no alarm: {proof.sentence}"
-    hint = f"`Alarm(ops={[request.op for request in proof.requests]})` would have caught it"
-    if proof.kind != "silent" and (read := next(filter(is_slow_read, proof.requests), None)):
-        seconds = read.reply_time - read.sent.time
-        hint += f". The reply to op {read.op} took {seconds:.2g} s: does your test wait so long?"
-    last = max(proof.requests, key=lambda request: request.end)
-    moment = last.answered
-    if proof.kind == "silent":
-        moment = next(iter(past.steps("tester", since=last.deadline)), None)
-    return Violation(message, ["tester"], hint, proof.kind, evidence=proof.evidence, at=moment)
+def noticed(part):
+    """Return the rule that says which alarm a test has failed to raise."""
+    rule = Rule("Noticed", "The tester raises an alarm if its requests prove a bug.")
+
+    @rule.on_end
+    def check_noticed(past):
+        history = History(past)
+        # The trace does not say whether a call had timed out, so prefer replies that came promptly.
+        prompt = [request for request in history.requests if not is_slow_read(request)]
+        proof = history.proof_in(prompt) or history.proof_in(history.requests)
+        if proof is None:
+            return None
+        message = f"your test provoked the bug, but raised no alarm: {proof.sentence}"
+        hint = f"`Alarm(ops={[request.op for request in proof.requests]})` would have caught it"
+        if proof.kind != "silent" and (read := next(filter(is_slow_read, proof.requests), None)):
+            seconds = read.reply_time - read.sent.time
+            hint += (
+                f". The reply to op {read.op} took {seconds:.2g} s: does your test wait so long?"
+            )
+        evidence = [*proof.evidence, *cite_causes(part, history, proof)]
+        moment = history.last_step_of(proof)
+        return Violation(message, ["tester"], hint, proof.kind, evidence=evidence, at=moment)
+
+    return rule
 
 
 def provoked(part):
@@ -133,8 +149,8 @@ def provoked(part):
         hint = f"a correct store could have given every reply of this run ({tried.summary()})"
         if untried:
             message += f": {untried}"
-        else:
-            hint += ". Repeat your faults, and vary when they begin and how long they last"
+        if further_advice := advice(part, tried, has_tried_all=not untried):
+            hint += f". {further_advice}"
         evidence = []
         for request in (*history.reads[-1:], *tried.acknowledged()[-1:]):
             evidence += [request.cite_end(", which is legal"), request.cite_begin()]

@@ -20,6 +20,7 @@ from labkit.grade.sandboxing.budget import SubmissionLimits
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
 from tests.harness.audit import in_audit, sampled
+from tests.harness.figures.oracle import falsehoods
 from tests.harness.suites import COURSE, lab_suite
 from tests.labs.test_stages import program_after
 
@@ -194,3 +195,78 @@ def test_a_miss_asks_about_the_timeout_only_if_no_prompt_reply_proves_the_bug() 
     )
     assert "Alarm(ops=[4])" in text
     assert "so long" not in text
+
+
+def loop_of(value: str, condition: str) -> str:
+    return f"""
+class Tester(Node):
+    async def start(self):
+        for op in range(0, 12, 2):
+            await self.call("s1", Append(op=op, key="x", value={value}), timeout=None)
+            reply = await self.call("s1", Read(op=op + 1, key="x"), timeout=None)
+            if {condition}:
+                self.send("nemesis", Alarm(ops=[op + 1]))
+                return
+"""
+
+
+def failure_of(source: str, part: str = "a", seed: int = 0):
+    return SUITE.judge(source, [seed], [part]).parts[0].counterexample
+
+
+@pytest.mark.parametrize(
+    ("condition", "seed", "sentences"),
+    [
+        ("True", 0, "This store has bug A. Your alarm is false"),
+        ("True", 1, "This store is correct. Your alarm is false"),
+        ("op not in reply.values", 4, "This store has bug A. Your alarm is right"),
+        ("False", 0, "This store has bug A. Your test raises no alarm"),
+        ("False", 1, "This store is correct. Your test rightly raises no alarm"),
+    ],
+)
+def test_watching_says_what_the_store_and_the_alarm_are(condition, seed, sentences, capsys) -> None:
+    names = {"__name__": "notebook"}
+    exec(SUITE.given + loop_of("op", condition), names)
+    classes = [names[name] for name in ("Tester", "Nemesis", "Replica")]
+    import_file(COURSE.lab(LAB), "display").watch(*classes, part="a", seed=seed)
+    output = capsys.readouterr().out
+    assert sentences in output
+    assert "Bug A shows" not in output
+
+
+def test_the_facts_of_one_step_are_in_the_order_of_their_events() -> None:
+    miss = "\n".join(caption for _, caption in failure_of(SUITE.stub).diagram.rows())
+    assert re.findall(r"op \d \w+", miss) == [
+        "op 1 begins",
+        "op 1 ends",
+        "op 2 begins",
+        "op 2 ends",
+    ]
+    steps = failure_of(loop_of("op", "True"), seed=1).steps
+    (last,) = [step for step in steps if step.role == "violation"]
+    assert [caption[:9] for caption in last.captions] == ["op 1 ends", "the alarm"]
+
+
+def test_a_test_that_repeats_one_value_is_told_so_and_nothing_about_faults() -> None:
+    violation = failure_of(loop_of("1", "False")).violation
+    assert "no new value of a key" in violation.message
+    assert "Op 2 appends 1 to x again" in violation.hint
+    assert "faults" not in violation.hint
+
+
+@pytest.mark.parametrize("is_alarm_late", [False, in_audit(True)])
+@pytest.mark.parametrize(
+    ("name", "cause"),
+    [("h", "restarts"), in_audit("b", "restarts"), *(in_audit(name, "cuts") for name in "defg")],
+)
+def test_a_catch_has_a_row_for_the_fault_that_causes_it(name, cause, is_alarm_late) -> None:
+    build = SUITE.build(RANDOM_TESTER if is_alarm_late else program_after(LAB, 7))
+    part = SUITE.part(name)
+    seed = next(
+        run.plan.seed for run in part.all_runs(build, part.bug_seeds) if part.is_caught_in(run)
+    )
+    catch = SUITE.exercise.only(name).evaluate(build, [seed], is_interactive=True).parts[0].catch
+    cited = [step for step in catch.steps if step.role == "evidence" and step.is_fault]
+    assert any(cause in caption for step in cited for caption in step.captions)
+    assert not [step for step in catch.steps if step.time > catch.violation.time]
+    assert not falsehoods(catch)
