@@ -271,3 +271,24 @@ def test_an_answer_that_suits_only_the_storys_data_is_rejected(step, code, expec
 def test_a_correct_answer_in_another_style_passes(step, code):
     card = judge(UNIT, step, code)
     assert passes(card), card.text
+
+
+POLLS_OFTEN = """
+class Listener(Node):
+    async def start(self):
+        self._heard = self.now
+        while True:
+            self.alarm = self.now - self._heard >= 20
+            await self.sleep(0.01)
+
+    @on(AllWell)
+    def hear(self, msg, sender):
+        self._heard = self.now
+"""
+
+
+@pytest.mark.audit
+@pytest.mark.usefixtures("slow")
+def test_a_guard_may_poll_a_hundred_times_a_second():
+    card = judge("failure-detection", "silence", POLLS_OFTEN)
+    assert passes(card), card.text

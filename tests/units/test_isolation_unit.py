@@ -367,3 +367,20 @@ def test_an_answer_that_is_right_by_luck_is_rejected(step, code, expected):
 def test_a_correct_answer_in_another_style_passes_with_any_seed(step, code):
     assert passes(judge("isolation", step, code))
     assert failures_with_other_seeds("isolation", step, code, count=20) == {}
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("step", ["one at a time", in_audit("no deadlock")])
+def test_a_lock_may_poll_every_tenth_of_a_millisecond(step):
+    code = POLLS_SLOWLY.replace("0.5", "0.0001")
+    if step == "no deadlock":
+        code = code.replace("LockedBank", "Fund")
+    card = judge("isolation", step, code)
+    assert passes(card), card.text
+
+
+@pytest.mark.audit
+@pytest.mark.usefixtures("slow")
+def test_a_lock_that_polls_too_often_for_the_check_is_told_so():
+    verdict = rejection("isolation", "one at a time", POLLS_SLOWLY.replace("0.5", "0.000001"))
+    assert "wake up again and again" in verdict and "steps that the check allows" in verdict

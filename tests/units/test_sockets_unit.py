@@ -313,3 +313,25 @@ class FifoChat(Chat):
 def test_a_correct_answer_in_another_style_passes(step, code):
     card = judge("sockets", step, code)
     assert passes(card), card.text
+
+
+CAPPED = """
+async def read_frame(reader):
+    (length,) = struct.unpack(">I", await reader.readexactly(4))
+    if length > {cap}:
+        raise {error}("too long")
+    return json.loads(await reader.readexactly(length))
+"""
+
+
+@pytest.mark.parametrize(
+    ("cap", "error"), [(2**20, "ValueError"), (2**16, "ConnectionError"), (4096, "AssertionError")]
+)
+def test_a_frames_length_may_have_a_cap(cap, error):
+    card = judge("sockets", "frames", CAPPED.format(cap=cap, error=error))
+    assert passes(card), card.text
+
+
+def test_a_tiny_cap_is_told_how_much_to_allow():
+    verdict = rejection("sockets", "frames", CAPPED.format(cap=100, error="ValueError"))
+    assert "allow at least 1,000 bytes" in verdict

@@ -319,6 +319,7 @@ STEPS = (
             rules=(accuracy, completeness),
             roles={"boat": "Beacon", "guard": "Listener"},
             latency=(0.2, MAX_DELAY),
+            steps=500_000,  # for a guard that looks at its watch every 10 ms
         ),
         report_alarm,
         seeds=VOYAGES,

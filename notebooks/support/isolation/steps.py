@@ -45,6 +45,8 @@ TRANSFERS = {"ann": FUNDS, "bob": FUNDS[::-1]}  # each client's source and targe
 TRANSFER_ROLES = dict.fromkeys(FUNDS, "Fund") | dict.fromkeys(TRANSFERS, "Orderly")
 LONG_PAUSE = 30 * 86400.0  # seconds; outlasts code that merely waits for a while
 LONG_WAIT_STEPS = 10_100  # outlasts a handler that looks at the lock only so many times
+# A run's budget. Waiting handlers poll, and some learners let them do so every 0.1 ms.
+MAX_STEPS = 200_000
 CROWD = 110  # clients that wait at once; more than a queue with a limit is likely to take
 # A run is stuck if nobody has sent a message for both so many steps and so many seconds. It ends
 # then, because a bank that polls makes every further second costly.
@@ -454,6 +456,7 @@ STEPS = (
             scenario=save,
             rules=(one_holder, nothing_lost),
             roles={"bank": "LockedBank", "ann": "LockingSaver", "bob": "LockingSaver"},
+            steps=MAX_STEPS,
         ),
         report_savings,
         seeds=range(len(SAVING_PLOTS)),
@@ -469,6 +472,7 @@ STEPS = (
             scenario=opposite_transfers,
             rules=(two_phases, transfers_finish),
             roles=TRANSFER_ROLES,
+            steps=MAX_STEPS,
         ),
         lambda trace: "In every run, all transfers finished and kept to two-phase locking.",
         seeds=range(20),

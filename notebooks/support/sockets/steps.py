@@ -35,6 +35,7 @@ LENGTH_BITS = 17  # so that the longest order's length does not fit into two byt
 ODD_ORDERS = [0, 7, "", None, False, [], {}, " tea ", "café\n", '"}', [1, [2]], {"a": {"b": "}"}}]
 ODD_ORDERS += ["7", "null", "Tea", -2.5, True]  # These are easily changed into other values.
 STREAMS = 40
+MIN_CAP = 1_000  # bytes. A function may refuse longer frames, as a real server does.
 CHATS = 33  # each length twice, and one long speech
 MAX_READS_AT_END = 100  # of a closed connection; a function that makes more is in an endless loop
 WORDS = ["I am", "not", "angry"]
@@ -48,6 +49,10 @@ PIECE_SIZES = {1000: "in one piece", 7: "in pieces of 7 bytes", 1: "byte by byte
 
 class _EndlessReading(BaseException):
     """Ends a function that keeps reading from a closed connection, whatever it catches."""
+
+
+class _NegativeSize(ValueError):
+    """Stands for asyncio's own ValueError, which a function's refusal of a frame resembles."""
 
 
 class _CheckingReader(asyncio.StreamReader):
@@ -68,7 +73,9 @@ class _CheckingReader(asyncio.StreamReader):
         return await super().read(_require_number(n))
 
     async def readexactly(self, n: int) -> bytes:
-        return await super().readexactly(_require_number(n))
+        if _require_number(n) < 0:
+            raise _NegativeSize(f"`readexactly` was asked for {n} bytes")
+        return await super().readexactly(n)
 
 
 def _require_number(size: Any) -> int:
@@ -85,23 +92,42 @@ def _frame(order: Any) -> bytes:
     return struct.pack(">I", len(body)) + body
 
 
-def _check_huge_length(find: Callable[[str], Any], top_byte: int) -> None:
-    """Check that `read_frame` waits for the rest of a frame that is too long to be sent here."""
+def _refuses(find: Callable[[str], Any], header: bytes) -> bool:
+    """Return whether `read_frame` raises an exception of its own once it has a frame's length."""
     reader = _CheckingReader()
-    reader.feed_data(bytes([top_byte, 0, 0, 1]) + b"7")
+    reader.feed_data(header)
     reading = find("read_frame")(reader)
     try:
         reading.send(None)
-    except StopIteration:
-        outcome = "returned after one more byte"
-    except ValueError:
-        outcome = "raised ValueError"
+    except StopIteration, _NegativeSize, json.JSONDecodeError, UnicodeError, struct.error:
+        return False
+    except Exception:  # A limit may raise any class, and the learner may have defined it.
+        return True
+    reading.close()
+    return False
+
+
+def _check_huge_length(find: Callable[[str], Any], top_byte: int) -> None:
+    """Check that `read_frame` refuses a frame that is too long to be sent here, or waits for it."""
+    header = bytes([top_byte, 0, 0, 1])
+    reader = _CheckingReader()
+    reader.feed_data(header + b"7")
+    reading = find("read_frame")(reader)
+    try:
+        reading.send(None)
+    except StopIteration as done:
+        outcome = f"returned {done.value!r} before the rest had arrived"
+    except Exception as error:
+        if _refuses(find, header):
+            return
+        outcome = f"raised {type(error).__name__}"
     else:
         reading.close()
         return
     raise AssertionError(
         f"A frame began with the bytes {top_byte}, 0, 0, 1, and your function {outcome}. The "
-        'length has four bytes and no sign, which is the format ">I"'
+        'length has four bytes and no sign, which is the format ">I". To refuse so long a frame, '
+        "raise an exception before you read its message"
     )
 
 
@@ -169,6 +195,15 @@ def _check_long_order(find: Callable[[str], Any], order: str) -> None:
         decoded = _decode_in_pieces(find("read_frame"), [order], size=1000)
     except json.JSONDecodeError, UnicodeDecodeError:
         decoded = []
+    except Exception:
+        length = len(json.dumps(order))
+        if not _refuses(find, struct.pack(">I", length)):
+            raise
+        assert length > MIN_CAP, (
+            f"Your function raises an exception when a frame announces {length} bytes. You may "
+            f"limit the length, but allow at least {MIN_CAP:,} bytes"
+        )
+        return
     assert decoded == [order], (
         f"Your function decodes short orders, but not one of {len(order):,} characters. The "
         "length has four bytes"
@@ -253,7 +288,7 @@ def check_frames(find: Callable[[str], Any], rng: random.Random) -> str:
     _check_last_order(find)
     return (
         "Your function decodes all three orders, whether they arrive in one piece or byte by byte. "
-        "It also decodes other messages, short and long."
+        "It also decodes other messages, of many lengths."
     )
 
 
