@@ -390,3 +390,10 @@ def test_a_listing_leaves_out_how_a_class_is_drawn() -> None:
 @pytest.mark.parametrize("source", ["import math; x = 1", "class Shop(Node): drawn = {}; x = 1"])
 def test_a_listing_keeps_a_line_that_also_has_other_code(source: str) -> None:
     assert reading.listing(source) == source
+
+
+def test_an_excerpt_in_the_search_has_only_searchable_text(host: Host, page: Page) -> None:
+    page.goto(f"{host.url}search.html?q=first")
+    excerpt = page.locator("li", has=page.locator("a[href*='01-first']")).locator(".context").first
+    expect(excerpt).to_be_visible()
+    assert not re.search("Try it|Read it|Open in your browser", excerpt.inner_text())

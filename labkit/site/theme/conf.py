@@ -37,7 +37,7 @@ toc_object_entries_show_parents = "hide"
 html_theme = "furo"
 html_static_path = ["static"]
 html_css_files = ["book.css", "reading.css"]
-html_js_files = ["book.js", "modes.js"]
+html_js_files = ["book.js", "modes.js", "search.js"]
 html_favicon = "static/icon.svg"
 html_copy_source = html_show_copyright = False
 html_math_renderer = "mathml"
