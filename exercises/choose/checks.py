@@ -20,6 +20,7 @@ from labkit.authoring import (
     ModelCheckedPart,
     Violation,
     WrongAnswer,
+    count_of,
     initial_state,
 )
 from notebooks.support.choosing.choice import Choice
@@ -166,7 +167,7 @@ def judge(brief: Brief, build: Build, seeds: Sequence[int]) -> str | Violation:
     systems = f"Real systems that replicate this way: {SYSTEMS[choice.design]}"
     misses = [measurement for measurement in measure(brief, choice) if not measurement.met]
     if not misses:
-        text = f"Every requirement is met, with {choice.servers} servers. {systems}"
+        text = f"Every requirement is met, with {count_of(choice.servers, 'server')}. {systems}"
         return text
 
     first, *others = misses

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from labkit import LabkitError
+from labkit.authoring import count_of
 from labkit.display import STYLE, Card, markup
 from labkit.view import Replay
 from notebooks.support.choosing.choice import REGIONS, Choice, round_trip
@@ -121,7 +122,10 @@ def watch(choices: Any, name: str) -> Replay | Card:
         measurement for measurement in measure(brief, choice) if measurement.outcome
     ]
     if not simulated_measurements:
-        reason = f"this choice has {choice.servers} servers, and the budget is {brief.servers}"
+        reason = (
+            f"this choice has {count_of(choice.servers, 'server')}, and the budget is "
+            f"{brief.servers}"
+        )
         return _nothing_to_run(reason)
     misses = [measurement for measurement in simulated_measurements if not measurement.met]
     outages = [

@@ -22,6 +22,7 @@ from labkit.authoring import (
     Step,
     Violation,
     cite,
+    count_of,
     describe_call,
     shows_attributes,
 )
@@ -221,7 +222,7 @@ def _check_lost_lines(past: Past, step: Step) -> Violation | None:
     lost_texts += [text for text in past.memory.get("done", ()) if text not in texts]
     if not lost_texts:
         return None
-    fact = f"{STORAGE}'s ledger now has {len(lines)} lines"
+    fact = f"{STORAGE}'s ledger now has {count_of(len(lines), 'line')}"
     evidence = [cite(step, fact, attribute="lines"), *_cite_line(past, lost_texts[0])]
     if step.cause == "boot":
         text = f"after a restart, {STORAGE}'s ledger is missing {lost_texts[0]!r}"

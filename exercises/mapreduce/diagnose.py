@@ -13,7 +13,18 @@ from itertools import pairwise
 from statistics import mode
 
 from labkit import Event
-from labkit.authoring import Amount, Call, Envelope, Evidence, Past, Step, Violation, cite, id_list
+from labkit.authoring import (
+    Amount,
+    Call,
+    Envelope,
+    Evidence,
+    Past,
+    Step,
+    Violation,
+    cite,
+    count_of,
+    id_list,
+)
 
 COORDINATOR = "coord"
 CLIENT = "ann"
@@ -315,8 +326,8 @@ def _progress_story(past: Past, executions: list[Execution], evidence: list[Evid
     """Tell how far the job has come, without naming a cause."""
     finished = _first_reports(executions, "Mapped", "Reduced")
     clause = (
-        f"the coordinator has given out tasks {len(executions)} times, and {len(finished)} of the "
-        f"{_task_count(past)} tasks have been reported as done"
+        f"the coordinator has given out tasks {count_of(len(executions), 'time')}, and "
+        f"{len(finished)} of the {_task_count(past)} tasks have been reported as done"
     )
     return Story("too-slow", clause, evidence)
 

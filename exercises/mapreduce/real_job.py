@@ -12,6 +12,7 @@ from collections import Counter
 from pathlib import Path
 
 from labkit import LabkitError, Message, Node, on
+from labkit.authoring import count_of
 from labkit.course import Processes
 
 COORDINATOR = "coord"
@@ -71,7 +72,9 @@ def run_job(coordinator, job, files=None):
     differences = [key for key in expected | result if result.get(key) != expected.get(key)]
     if differences:
         key = differences[0]
-        print(f"The result differs from a sequential run's for {len(differences):,} keys.")
+        print(
+            f"The result differs from a sequential run's for {count_of(len(differences), 'key')}."
+        )
         print(f"{key!r} has {result.get(key)!r:.200}, instead of {expected.get(key)!r:.200}.")
         print("Does your coordinator pass the check? Does reduce depend on the order of values?")
         return None
@@ -266,6 +269,8 @@ class _Progress:
             if not self._cluster.up(worker):
                 lines.append(f"The coordinator gave {task} to {worker}, which is down.")
         if self._replies["Missing"]:
-            lines.append(f"Reduce tasks have answered Missing {self._replies['Missing']} times.")
+            lines.append(
+                f"Reduce tasks have answered Missing {count_of(self._replies['Missing'], 'time')}."
+            )
         lines.append("Does your coordinator pass all five stages?")
         return "\n".join(lines)

@@ -16,6 +16,7 @@ from labkit.authoring import (
     ModelSetting,
     Violation,
     WrongAnswer,
+    count_of,
     initial_state,
     model_check,
 )
@@ -85,8 +86,8 @@ def schedules(build: Build, seeds: Sequence[int]) -> str | Violation:
             run = play(lock, 2, schedule)
             if run.violation is None:
                 text = (
-                    f"self.{name} does not break the lock: after its {len(schedule)} steps, "
-                    f"{_describe_positions(run)}"
+                    f"self.{name} does not break the lock: after its "
+                    f"{count_of(len(schedule), 'step')}, {_describe_positions(run)}"
                 )
                 return Violation(text, property="Counterexample", diagnosis="no-violation")
     except (LabkitError, WrongAnswer) as error:

@@ -16,7 +16,17 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from labkit import Trace
-from labkit.authoring import Amount, Envelope, Evidence, MessageCount, Past, Rule, Violation, cite
+from labkit.authoring import (
+    Amount,
+    Envelope,
+    Evidence,
+    MessageCount,
+    Past,
+    Rule,
+    Violation,
+    cite,
+    count_of,
+)
 
 CROWD = "crowd"
 ANSWERS = ("Done", "Failed", "Busy")
@@ -222,8 +232,8 @@ def _check_amplification(past: Past, message: Envelope) -> Violation | None:
         return None
 
     text = (
-        f"{client} sent {len(attempt_times)} requests for {len(order_times)} orders within "
-        f"{min(WINDOW, past.now):.0f} s"
+        f"{client} sent {count_of(len(attempt_times), 'request')} for "
+        f"{count_of(len(order_times), 'order')} within {min(WINDOW, past.now):.0f} s"
     )
     # The attempts at the order that was sent most often.
     busiest, _ = Counter(map(order_number, attempt_times)).most_common(1)[0]

@@ -18,6 +18,7 @@ from labkit.authoring import (
     Violation,
     cite,
     cite_stall,
+    count_of,
     key_value,
     requests_answered,
 )
@@ -329,8 +330,8 @@ def _too_many_lookups(past: Past, call: Call) -> Violation | None:
     if lookup_count <= limit:
         return None
     text = (
-        f"within a second, {clerk} sent {lookup_count} messages to the view service, and "
-        f"{request_count} to servers"
+        f"within a second, {clerk} sent {count_of(lookup_count, 'message')} to the view service, "
+        f"and {request_count} to servers"
     )
     hint = "Does the clerk remember the primary? How often does it look it up again?"
     lookups = past.sent(clerk, to=SERVICE, since=since)

@@ -22,6 +22,7 @@ from labkit.authoring import (
     Violation,
     cite,
     cite_stall,
+    count_of,
     describe_step,
     describe_value,
     hash_key,
@@ -597,7 +598,8 @@ def _wrong_index(step: Step, log: list[Any], index: Any, command: Any) -> Cause:
     discarded_count = step.after.get("discarded")
     if discarded_count and _holds_command(log, index + discarded_count, command):
         return Cause(
-            "wrong-index", f"That index leaves out the {discarded_count} discarded entries"
+            "wrong-index",
+            f"That index leaves out the {count_of(discarded_count, 'discarded entry')}",
         )
     if _holds_command(log, index + 1, command):
         return Cause("wrong-index", f"The command has index {index + 1}. The first index is 1")

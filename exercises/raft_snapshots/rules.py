@@ -21,6 +21,7 @@ from labkit.authoring import (
     Step,
     Violation,
     cite,
+    count_of,
     hash_key,
 )
 from labkit.protocols.raft.invariants import cite_entry, cite_last_write, command_in_words
@@ -92,7 +93,8 @@ def _wrong_log(past: Past, step: Step, text: str, cause: Cause, outcome: str = "
     """
     first_index = step.after["discarded"] + 1
     outcome = (
-        outcome or f"its log then has {len(step.after['log'])} entries, from index {first_index}"
+        outcome
+        or f"its log then has {count_of(len(step.after['log']), 'entry')}, from index {first_index}"
     )
     evidence = [cite_change(step, "log", outcome), *_cite_snapshot_origin(past, step)]
     return cause.violation(text, [step.node], evidence)
@@ -262,7 +264,7 @@ def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement 
         text = f"says that its log ends at index {index}, but it ends at index {len(log)}"
         hint = ""
         if discarded_count and index == len(log) - discarded_count:
-            hint = f"That index leaves out the {discarded_count} discarded entries"
+            hint = f"That index leaves out the {count_of(discarded_count, 'discarded entry')}"
         return Misstatement(text, "wrong-index", hint)
     if type(index) is not int or not 0 <= index <= len(log):
         return None
@@ -328,7 +330,9 @@ def _misstates_log(past: Past, message: Envelope) -> Violation | None:
         *_cite_compaction(past, step.node, step.seq),
     ]
     if step.after["discarded"]:
-        fact = f"{step.node} has discarded {step.after['discarded']} entries from here on"
+        fact = (
+            f"{step.node} has discarded {count_of(step.after['discarded'], 'entry')} from here on"
+        )
         latest = past.cite(step.node, "discarded", fact)
         if latest.seq != evidence[-1].seq:  # It has restarted since its last compaction.
             evidence.append(latest)
@@ -367,7 +371,10 @@ def _wrong_last_applied(past: Past, step: Step) -> Violation | None:
 
 def _wrong_state(past: Past, step: Step, text: str, cause: Cause) -> Violation:
     """Return the violation for a step that has left a server with the wrong chat."""
-    outcome = f"then counts {step.after['count']} messages up to index {_last_applied(step.after)}"
+    outcome = (
+        f"then counts {count_of(step.after['count'], 'message')} up to index "
+        f"{_last_applied(step.after)}"
+    )
     evidence = [cite_change(step, "count", outcome), *_cite_snapshot_origin(past, step)]
     return cause.violation(text, [step.node], evidence)
 
@@ -395,8 +402,8 @@ def _wrong_chat(past: Past, step: Step) -> Violation | None:
         )
     elif command_count != len(expected):
         text = (
-            f"{node} counts {command_count} messages up to index {last_applied}, but there are "
-            f"{len(expected)}"
+            f"{node} counts {count_of(command_count, 'message')} up to index {last_applied}, but "
+            f"there are {len(expected)}"
         )
     else:
         text = (

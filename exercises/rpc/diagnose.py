@@ -6,7 +6,18 @@ import math
 from collections.abc import Collection
 from typing import NamedTuple
 
-from labkit.authoring import Call, Cause, Envelope, Evidence, Past, Step, brief, cite, encoded_size
+from labkit.authoring import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Past,
+    Step,
+    brief,
+    cite,
+    count_of,
+    encoded_size,
+)
 from labkit.authoring.key_value import Anomaly, describe
 
 SERVER = "server"
@@ -246,7 +257,9 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
         evidence = [cite(last_attempt, fact)]
         if len(sent) == 1:
             return Cause("no-retry", f"{client} sent it once, {advice}", evidence)
-        return Cause("gave-up", f"{client} sent it {len(sent)} times, {advice}", evidence)
+        return Cause(
+            "gave-up", f"{client} sent it {count_of(len(sent), 'time')}, {advice}", evidence
+        )
 
     if arrival_steps and not arrival_steps[-1].sent:
         return _why_server_is_silent(past, last_attempt, arrival_steps)
@@ -610,7 +623,7 @@ def _why_done_is_stuck(past: Past, client: str) -> Cause | None:
     last = requests[-1]
     hint = (
         f"{client}'s `done` has never exceeded {done}, although it has received the replies to "
-        f"{len(arrival_steps)} requests with higher numbers"
+        f"{count_of(len(arrival_steps), 'request')} with higher numbers"
     )
     evidence = [
         cite(arrival_steps[oldest], f"{client} receives the Reply to Request {oldest}"),

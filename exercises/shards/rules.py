@@ -27,6 +27,7 @@ from labkit.authoring import (
     cite,
     cite_stall,
     cite_traffic,
+    count_of,
     describe_value,
     hash_key,
     id_list,
@@ -318,7 +319,8 @@ def _wrong_balance(servers: list[str], before: list[Any], after: list[Any]) -> F
     fullest = max(servers, key=after.count)
     if after.count(fullest) > after.count(emptiest) + 1:
         text = (
-            f"gives {fullest} {after.count(fullest)} shards and {emptiest} {after.count(emptiest)}"
+            f"gives {fullest} {count_of(after.count(fullest), 'shard')} and {emptiest} "
+            f"{after.count(emptiest)}"
         )
         return Flaw(text, "unbalanced", "No two servers may differ by more than one shard")
 
@@ -327,7 +329,9 @@ def _wrong_balance(servers: list[str], before: list[Any], after: list[Any]) -> F
     if move_count > needed_moves:
         hint = "Which servers should get the larger shares, and which shards can stay?"
         return Flaw(
-            f"moves {move_count} shards, but {needed_moves} would suffice", "too-many-moves", hint
+            f"moves {count_of(move_count, 'shard')}, but {needed_moves} would suffice",
+            "too-many-moves",
+            hint,
         )
     return None
 

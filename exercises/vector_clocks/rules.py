@@ -23,6 +23,7 @@ from labkit.authoring import (
     Violation,
     brief,
     cite,
+    count_of,
 )
 
 DELIVERY_TIME = 3.0  # seconds of a stable period in which a text must be on every screen
@@ -118,7 +119,10 @@ def _invalid_screen(past: Past, step: Step) -> Violation | None:
     if screen(step.after)[: len(old_screen)] != old_screen:
         text = f"{node} removed or moved a message on its screen"
         hint = "Does anything other than self.show change the screen?"
-        fact = f"{node}'s screen no longer begins with the {len(old_screen)} messages that it had"
+        fact = (
+            f"{node}'s screen no longer begins with the {count_of(len(old_screen), 'message')} "
+            "that it had"
+        )
         evidence = [cite(step, fact, attribute="shown")]
         return Violation(text, [node], hint, "rewritten", evidence=evidence)
 

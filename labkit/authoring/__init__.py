@@ -48,7 +48,7 @@ from labkit.checkers import (
 from labkit.checkers.histories.semantics import refused
 from labkit.checkers.runs.plain_data import hash_key, nested_values
 from labkit.engine.data.values import plain
-from labkit.engine.trace.descriptions import brief, id_list
+from labkit.engine.trace.descriptions import brief, count_of, id_list
 from labkit.engine.trace.measured_memory import MeasuredMemory
 from labkit.explore.runs.properties import invariant
 from labkit.explore.scenarios.draws import Range

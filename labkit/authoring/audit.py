@@ -22,6 +22,7 @@ from labkit.authoring.variants import Mutant
 from labkit.checkers import Violation
 from labkit.checkers.runs.names import Usage, problem_with, recording_usage
 from labkit.checkers.runs.vocabulary import read_vocabulary
+from labkit.engine.trace.descriptions import count_of
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.runs.experiment import Experiment, Plan
@@ -174,7 +175,9 @@ def _audit_cheats(report: Audit, seeds: range) -> None:
             result = report.suite.judge(cheat.program, sorted(cheat_seeds), cheat.loses or None)
             for part in result.parts:
                 if part.points:
-                    problems.append(f"gets {part.points:g} of {part.max:g} points in {part.name}")
+                    problems.append(
+                        f"gets {part.points:g} of {count_of(part.max, 'point')} in {part.name}"
+                    )
         if not problems:
             report.foiled += 1
 
@@ -185,7 +188,7 @@ def _audit_stub(report: Audit, seeds: range) -> None:
     with _collect_problems(report, "the untouched stub") as problems, suppress(ProgramFailsToLoad):
         report.stub = suite.judge(suite.stub, seeds).score
         if report.stub:
-            problems.append(f"earns {report.stub:g} of {suite.exercise.max:g} points")
+            problems.append(f"earns {report.stub:g} of {count_of(suite.exercise.max, 'point')}")
 
 
 def _audit_names(report: Audit, usage: Usage) -> None:
@@ -266,9 +269,11 @@ def _why_not_caught(suite: MutationSuite, mutant: Mutant, part: str) -> str:
     """Say what becomes of a mutant that fails as expected with none of a part's seeds."""
     (result,) = suite.judge(mutant.program, parts=[part]).parts
     if result.passed:
-        return f"passes {part} in all of its {suite.part(part).runs} runs"
+        return f"passes {part} in all of its {count_of(suite.part(part).runs, 'run')}"
     if mutant.is_expected(part, result.cause):
-        return f"gets {result.points:g} of {result.max:g} points in {part}: “{result.told}”"
+        return (
+            f"gets {result.points:g} of {count_of(result.max, 'point')} in {part}: “{result.told}”"
+        )
     return _wrong_cause(mutant, result)
 
 

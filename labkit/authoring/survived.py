@@ -59,7 +59,7 @@ class Survived:
 
         faults = []
         if self.crashes:
-            faults.append("1 crash" if self.crashes == 1 else f"{self.crashes:,} crashes")
+            faults.append(count_of(self.crashes, "crash"))
         if self.partitions:
             faults.append(count_of(self.partitions, "network partition"))
 

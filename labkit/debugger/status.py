@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 from labkit.debugger.case import Case
 from labkit.debugger.rerun import Option, Rerun
-from labkit.engine.trace.descriptions import describe
+from labkit.engine.trace.descriptions import count_of, describe
 
 # A broadcast in a large cluster has hundreds of events, and a storm has thousands of options.
 MAX_LISTED_EVENTS = 12
@@ -137,7 +137,7 @@ def _last_step(rerun: Rerun) -> list[str]:
     events = rerun.trace[rerun.events_before(index) : move.events]
     lines = [describe(event, rerun.trace) for event in events[:MAX_LISTED_EVENTS]]
     if len(events) > MAX_LISTED_EVENTS:
-        lines.append(f"and {len(events) - MAX_LISTED_EVENTS:,} more events")
+        lines.append(f"and {count_of(len(events) - MAX_LISTED_EVENTS, 'more event')}")
     if move.woken:
         lines.insert(0, f"{move.woken} {move.wakeup}")
     return lines or [move.label]

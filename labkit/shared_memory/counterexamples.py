@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from labkit.engine.trace.descriptions import count_of
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.counterexamples.picture import picture_of_events
 from labkit.explore.counterexamples.presentation import Presentation
@@ -44,10 +45,10 @@ def as_counterexample(run: Execution, rerun: Callable[[], Execution]) -> Counter
         )
         for number, row in enumerate(run.rows, 1)
     )
-    summary = f"The shortest counterexample: {len(steps)} steps"
+    summary = f"The shortest counterexample: {count_of(len(steps), 'step')}"
     if run.loop is not None:
         summary = (
-            f"The shortest counterexample: {run.loop} steps, followed by a cycle of "
+            f"The shortest counterexample: {count_of(run.loop, 'step')}, followed by a cycle of "
             f"{len(steps) - run.loop} that repeats forever"
         )
     account = Presentation(

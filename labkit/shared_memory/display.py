@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labkit.display import markup
+from labkit.engine.trace.descriptions import count_of
 from labkit.shared_memory.process import CRITICAL
 
 if TYPE_CHECKING:
@@ -133,7 +134,7 @@ def execution_text(run: Execution) -> str:
     if run.loop is not None:
         lines.append(_loop_note(run))
     if len(run.rows) > MAX_SHOWN_STEPS:
-        lines.append(f"... and {len(run.rows) - MAX_SHOWN_STEPS} more steps.")
+        lines.append(f"... and {count_of(len(run.rows) - MAX_SHOWN_STEPS, 'more step')}.")
     if run.violation is not None:
         lines.append(f"{run.violation.property} is violated: {run.violation.message}.")
     elif _has_results(run):
@@ -318,7 +319,7 @@ def _headline(result: SearchResult) -> str:
     """Describe what was searched, and how far the search got."""
     processes = "process" if result.n == 1 else "processes"
     subject = f"{result.program.__name__}, {result.n} {processes}"
-    size = f"{result.states:,} states, {result.steps:,} transitions"
+    size = f"{count_of(result.states, 'state')}, {count_of(result.steps, 'transition')}"
     if result.complete:
         return f"{subject}: exhaustive search, {size}"
     if result.stopped:

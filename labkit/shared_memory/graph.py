@@ -17,6 +17,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from labkit.engine.data.violation import Violation
+from labkit.engine.trace.descriptions import count_of
 from labkit.errors import LabkitError
 from labkit.shared_memory.local_states import CRASHED_ID, NO_STEP, LocalStates
 from labkit.shared_memory.memory import MemoryModel, MemoryState, StepOutcome, typed_key
@@ -169,7 +170,10 @@ class Graph:
                     postponed_ids.append(state_id)
                     missing_transitions.update(needed_transitions)
                 if len(self.states) > limit:
-                    self.stopped = f"it stopped at {limit:,} states, {max(self.depths)} steps deep"
+                    self.stopped = (
+                        f"it stopped at {count_of(limit, 'state')}, "
+                        f"{count_of(max(self.depths), 'step')} deep"
+                    )
                     return
                 if self.violation is not None:
                     break

@@ -14,7 +14,7 @@ from labkit.cluster.membership import Nodes
 from labkit.display import STYLE, markup
 from labkit.engine.data.kinds import EventKind
 from labkit.engine.data.values import plain
-from labkit.engine.trace.descriptions import brief, describe, id_list, partition_text
+from labkit.engine.trace.descriptions import brief, count_of, describe, id_list, partition_text
 from labkit.engine.trace.state import ClusterState, Event
 from labkit.engine.trace.trace import COLUMNS, WIDTH, Trace
 from labkit.node import Node
@@ -280,7 +280,7 @@ def _text_table(scene: Scene) -> str:
         cells = [cell.ljust(width) for cell, width in zip(row, widths, strict=True)]
         lines.append("  ".join(cells).rstrip())
     if len(scene.nodes) > MAX_ROWS:
-        lines.append(f"… and {len(scene.nodes) - MAX_ROWS} more nodes")
+        lines.append(f"… and {count_of(len(scene.nodes) - MAX_ROWS, 'more node')}")
     return "\n".join(lines)
 
 
@@ -301,7 +301,8 @@ def _cluster_html(cluster: Cluster) -> str:
 @html.register
 def _nodes_html(nodes: Nodes) -> str:
     scene = _scene_of_nodes(nodes)
-    return _card(f"{len(scene.nodes)} nodes are running", _state_table(scene))
+    verb = "is" if len(scene.nodes) == 1 else "are"
+    return _card(f"{count_of(len(scene.nodes), 'node')} {verb} running", _state_table(scene))
 
 
 @html.register
@@ -331,7 +332,10 @@ def _node_html(node: Node) -> str:
 def _trace_html(trace: Trace) -> str:
     replay = Replay(recent(trace), at=float(trace.now))
     scene = replay.moment
-    size = f"{len(trace):,} events in {trace.now:g} s, {len(trace.nodes)} nodes, seed {trace.seed}"
+    size = (
+        f"{count_of(len(trace), 'event')} in {trace.now:g} s, "
+        f"{count_of(len(trace.nodes), 'node')}, seed {trace.seed}"
+    )
     marks = [(f"{mark['time']:.3f} s", str(mark["label"])) for mark in trace.marks]
     return _card(
         f"{trace.title or 'Trace'}: {size}",

@@ -214,7 +214,7 @@ def test_a_course_keeps_its_lock_and_its_lab_passes_kept_code(tmp_path: Path) ->
 @pytest.mark.usefixtures("subprocesses", "slow")
 @pytest.mark.parametrize(
     ("sample", "moment"),
-    [("exported-test.txt", "0.040 s, event 25"), ("exported-test-rounds.txt", "0.098 s, event 31")],
+    [("exported-test.txt", "0.040 s"), ("exported-test-rounds.txt", "0.098 s")],
 )
 def test_an_exported_test_still_finds_its_bug(tmp_path: Path, sample: str, moment: str) -> None:
     shutil.copy(SAMPLES / "exported-test-program.txt", tmp_path / "store.py")

@@ -39,6 +39,7 @@ from labkit.checkers.histories.operation import MAX_SHOWN_ITEMS, Op, show, thaw
 from labkit.checkers.histories.runner import MAX_STEPS, StepBudget, judging, model_name
 from labkit.checkers.histories.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, operation_document
 from labkit.display import bundle
+from labkit.engine.trace.descriptions import count_of
 
 if TYPE_CHECKING:
     from labkit.checkers.algorithms.timeline import Timeline
@@ -95,7 +96,7 @@ class Linearizability(Verdict):
         prefix = self.linearization
         omitted_count = max(len(prefix) - _MAX_PRINTED_OPERATIONS, 0)
         if omitted_count:
-            lines.append(f"  … {omitted_count} earlier operations")
+            lines.append(f"  … {count_of(omitted_count, 'earlier operation')}")
         for number, op in enumerate(prefix[omitted_count:], omitted_count + 1):
             lines.append(f"  {number}. {op}")
         lines.append(f"  ✗  {self.operation}")

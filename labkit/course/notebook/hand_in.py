@@ -33,7 +33,7 @@ from labkit.course.program.assembly import read_notebook
 from labkit.course.program.definitions import Cell
 from labkit.course.program.unit_outline import UnitRecognizer, is_handed_out, unit_of_cell
 from labkit.display import Card, markup
-from labkit.engine.trace.descriptions import join_names
+from labkit.engine.trace.descriptions import count_of, join_names
 from labkit.explore.counterexamples.counterexample_view import verdict_html, with_code
 
 FOLDER = "hand-in"  # in the course's folder
@@ -262,7 +262,7 @@ def _receipt(
     total = round(sum(points.values()), 2)
     headline = (
         f"Hand in the file `{short_path(target, course.root)}`. It should earn {total:g} of "
-        f"{assignment.points:g} points. {describe_deadline(assignment.due)}"
+        f"{count_of(assignment.points, 'point')}. {describe_deadline(assignment.due)}"
     ).strip()
     units = []
     for unit, work in works.items():
@@ -271,7 +271,7 @@ def _receipt(
         )
         title = (
             f"Unit {unit.number}{saved_file}: {sum(work.counts)} of {len(work.counts)} done, "
-            f"{round(points[unit], 2):g} of {unit.points:g} points."
+            f"{round(points[unit], 2):g} of {count_of(unit.points, 'point')}."
         )
         units.append((title, _what_is_left(unit, work)))
     footer = (

@@ -31,7 +31,7 @@ from labkit.course.program import source_file
 from labkit.course.program.assembly import Program, saved_program
 from labkit.course.program.modules import as_script, cells_of_script
 from labkit.course.program.starter import STARTER_FILE
-from labkit.engine.trace.descriptions import join_names
+from labkit.engine.trace.descriptions import count_of, join_names
 
 # A note on lost points names this many parts. An exception in the code often costs all of them.
 MAX_NAMED_PARTS = 3
@@ -150,8 +150,8 @@ def setback(lab: Lab, *, is_file: bool = False) -> str:
     if is_file:
         advice = f"It is in `{short_path(folder(lab) / better.file_name, lab.root)}`."
     return (
-        f"Your earlier code, with {better.points:g} points, earned more in {losses}.{caveat} "
-        f"{advice}"
+        f"Your earlier code, with {count_of(better.points, 'point')}, earned more in "
+        f"{losses}.{caveat} {advice}"
     )
 
 
@@ -161,7 +161,7 @@ def _describe_changed_file(lab: Lab) -> str:
     if better is None:
         return ""
     return (
-        f"Your earlier code, with {better.points:g} points, was kept in "
+        f"Your earlier code, with {count_of(better.points, 'point')}, was kept in "
         f"`{short_path(folder(lab) / better.file_name, lab.root)}`. That file has been edited or "
         "damaged since, so it may earn less."
     )
@@ -195,7 +195,9 @@ def earlier_code(lab: Lab) -> tuple[EarlierCode, ...]:
     files = {}
     if best := _better_code(lab) or _best(_kept_programs(lab)):
         file = folder(lab) / best.file_name
-        files[f"Your code with {best.points:g} points, from `{short_path(file, lab.root)}`"] = file
+        files[
+            f"Your code with {count_of(best.points, 'point')}, from `{short_path(file, lab.root)}`"
+        ] = file
     files["The starter"] = lab.folder / STARTER_FILE
 
     versions = []

@@ -8,6 +8,7 @@ from collections.abc import Collection, Sequence
 
 from labkit.course.program.definitions import Cell, Definitions, Statement
 from labkit.course.program.selection import Selection
+from labkit.engine.trace.descriptions import count_of
 
 # A report names this many statements of a kind. One often causes the others.
 MAX_NAMED_STATEMENTS = 4
@@ -91,4 +92,7 @@ def shortened(notes: Sequence[str]) -> list[str]:
     further_count = len(notes) - MAX_NAMED_STATEMENTS
     if further_count < 2:
         return list(notes)
-    return [*notes[:MAX_NAMED_STATEMENTS], f"the same holds for {further_count} further statements"]
+    return [
+        *notes[:MAX_NAMED_STATEMENTS],
+        f"the same holds for {count_of(further_count, 'further statement')}",
+    ]

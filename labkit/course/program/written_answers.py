@@ -14,6 +14,7 @@ from typing import Any
 
 from labkit.catalog import CourseError, cells, written
 from labkit.course.program import written_comments
+from labkit.engine.trace.descriptions import count_of
 
 # About 30 pages. The rest of a longer answer, such as a pasted log, stays in the student's file.
 MAX_CHARACTERS = 100_000
@@ -169,4 +170,7 @@ def _shortened(text: str) -> str:
     if len(text) <= MAX_CHARACTERS:
         return text
     left_out = len(text) - MAX_CHARACTERS
-    return f"{text[:MAX_CHARACTERS]}\n\n[The original file has {left_out:,} more characters.]"
+    return (
+        f"{text[:MAX_CHARACTERS]}\n\n[The original file has "
+        f"{count_of(left_out, 'more character')}.]"
+    )

@@ -248,7 +248,7 @@ def join_names(names: Iterable[object]) -> str:
     """Join names as in "n1, n2 and n3". A long list ends with "and 4 others"."""
     texts = [str(name) for name in names]
     if len(texts) > MAX_NAMES + 1:  # "and 1 others" would be no shorter than the name
-        texts = [*texts[:MAX_NAMES], f"{len(texts) - MAX_NAMES} others"]
+        texts = [*texts[:MAX_NAMES], f"{count_of(len(texts) - MAX_NAMES, 'other')}"]
     parts = [", ".join(texts[:-1]), *texts[-1:]]
     return " and ".join(part for part in parts if part)
 
@@ -286,9 +286,22 @@ def _settings_text(data: Any) -> str:
     return ", ".join(f"{name}={brief(value)}" for name, value in data.items())
 
 
-def count_of(count: int, noun: str) -> str:
-    """Return a number with its noun, such as "1 run" or "2,000 runs"."""
-    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
+def count_of(count: object, noun: str) -> str:
+    """Return a number with its noun, such as "1 run", "2,000 crashes" or "1.5 points"."""
+    # A rule may pass what an incorrect node holds in place of a number.
+    number = format(count, {int: ",", float: ",g"}.get(type(count), ""))
+    return f"{number} {noun_after(number, noun)}"
+
+
+def noun_after(number: str, noun: str) -> str:
+    """Return a regular noun in the form that follows a number which is written already."""
+    if number == "1":
+        return noun
+    if noun.endswith(("s", "sh", "ch", "x")):
+        return f"{noun}es"
+    if noun.endswith("y") and not noun.endswith(("ay", "ey", "oy")):
+        return f"{noun[:-1]}ies"
+    return f"{noun}s"
 
 
 def brief(value: Any, length: int = 90, *, message_limit: int = 0) -> str:

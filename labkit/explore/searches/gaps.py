@@ -16,6 +16,7 @@ from labkit.checkers.runs.rules import Rule
 from labkit.checkers.runs.vocabulary import cached_vocabulary, family
 from labkit.engine.data.given_names import judged_name
 from labkit.engine.data.handlers import handled
+from labkit.engine.trace.descriptions import count_of
 from labkit.explore.runs.experiment import Experiment, Plan
 from labkit.explore.runs.properties import Invariant, Property, is_of_clients, name_of
 from labkit.explore.scenarios.model_graphs import size_of
@@ -70,7 +71,7 @@ def shortfalls(model: SystemModel, coverage: Coverage) -> Iterator[str]:
     """Yield a clause for each cluster, fault or bound of a model that no run has come near."""
     sizes = set(map(size_of, model.clusters))
     for size in sorted(sizes - coverage.cluster_sizes):
-        yield f"no cluster had {size} nodes"
+        yield f"no cluster had {count_of(size, 'node')}"
 
     relevant_nemeses = [nemesis for nemesis in model.faults if _can_matter(nemesis, coverage)]
     idle_nemeses = [nemesis for nemesis in relevant_nemeses if not _has_struck(nemesis, coverage)]

@@ -8,6 +8,7 @@ from contextlib import closing
 from functools import partial
 
 from labkit.checkers.histories.verdict import HOLDS, UNKNOWN, VIOLATED
+from labkit.engine.trace.descriptions import count_of
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample import Counterexample, counterexample_of
 from labkit.explore.counterexamples.pytest_export import experiment_test
@@ -158,8 +159,9 @@ def _check_rehearsal(experiment: Experiment) -> None:
 
 def _status(search: Search, coverage: Coverage, seconds: float) -> str:
     return (
-        f"{search.runs:,} runs, {search.events:,} events, {coverage.faults.total():,} faults, "
-        f"{len(coverage.states):,} node states, {seconds:.0f} s"
+        f"{count_of(search.runs, 'run')}, {count_of(search.events, 'event')}, "
+        f"{count_of(coverage.faults.total(), 'fault')}, "
+        f"{count_of(len(coverage.states), 'node state')}, {seconds:.0f} s"
     )
 
 

@@ -7,11 +7,21 @@ from typing import Any
 
 from labkit.checkers.histories.verdict import HOLDS, UNKNOWN
 from labkit.engine.data.direct_calls import Assertable
+from labkit.engine.trace.descriptions import count_of
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.scenarios.system_model import SystemModel
 from labkit.explore.searches.coverage import Coverage
 from labkit.explore.searches.gaps import Gap
 from labkit.explore.searches.report_view import report_html
+
+# The kinds of fault whose names do not say what is counted.
+_FAULT_NOUNS = {
+    "add": "added node",
+    "clock": "clock fault",
+    "disk": "disk fault",
+    "slow": "slowdown",
+    "timer": "timer fault",
+}
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -129,12 +139,12 @@ class Report(Assertable):
             seconds += self.counterexample.drawing_seconds
         summary = f"Strategy {self.strategy}: {self._extent} in {seconds:.1f} s"
         if self.strategy == "exhaustive":
-            return f"{summary}, with {self.events:,} steps."
+            return f"{summary}, with {count_of(self.events, 'step')}."
         fault_counts = sorted(self.coverage.faults.items())
-        faults = ", ".join(f"{count:,} {kind}" for kind, count in fault_counts)
+        faults = ", ".join(_count_faults(kind, count) for kind, count in fault_counts)
         return (
-            f"{summary}, with {self.events:,} events. Different states of a node: at least "
-            f"{len(self.coverage.states):,}. Faults injected: {faults or 'none'}."
+            f"{summary}, with {count_of(self.events, 'event')}. Different states of a node: at "
+            f"least {len(self.coverage.states):,}. Faults injected: {faults or 'none'}."
         )
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
@@ -142,3 +152,8 @@ class Report(Assertable):
 
     def __repr__(self) -> str:
         return self.text()
+
+
+def _count_faults(kind: str, count: int) -> str:
+    """Return a number of faults, as in "36 crashes" or "1 clock fault"."""
+    return count_of(count, _FAULT_NOUNS.get(kind, kind))

@@ -17,6 +17,7 @@ from pathlib import Path, PurePosixPath
 import msgspec
 
 from labkit.catalog import Course
+from labkit.engine.trace.descriptions import noun_after
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.counterexamples.counterexample_view import (
     remarks_on,
@@ -94,7 +95,7 @@ def attachment(name: str, page: Path, mark: Mark, course: Course, figures: Figur
 def _sections(mark: Mark, course: Course) -> Iterator[Section]:
     evidence = mark.evidence()
     summary = summary_of(mark)
-    points = f"{summary.score} of {summary.maximum} points"
+    points = f"{summary.score} of {summary.maximum} {noun_after(summary.maximum, 'point')}"
     if mark.score is None:
         points = "no score"
     paragraphs = [

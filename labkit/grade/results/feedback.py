@@ -9,6 +9,7 @@ from labkit.catalog import Course
 from labkit.course.notebook.hand_in import RULE
 from labkit.course.notebook.unit_work import UnitWork
 from labkit.course.program.unit_outline import task_titles
+from labkit.engine.trace.descriptions import count_of
 from labkit.explore.counterexamples.counterexample_view import sentence
 from labkit.grade.grades import (
     DOES_NOT_LOAD,
@@ -143,7 +144,8 @@ def _notes(mark: Mark) -> list[str]:
         _, maximum = mark.scaled
         notes.append(
             f"Your work earns {points_text(mark.score)} of {points_text(mark.verdict.max)} in the "
-            f"checks, which is scaled to the assignment's {points_text(maximum)} points."
+            "checks, which is scaled to the assignment's "
+            f"{count_of(round_points(maximum), 'point')}."
         )
     if mark.late and mark.score is not None:
         notes.append("This is what your work earns, before any deduction for late work.")
@@ -179,7 +181,10 @@ def units_of(mark: Mark, course: Course) -> list[UnitFeedback]:
     for work in mark.verdict.units:
         unit = units.get(work.unit)
         if unit is not None and unit.points is not None:
-            points = f"{points_text(unit.points * work.share)} of {points_text(unit.points)} points"
+            points = (
+                f"{points_text(unit.points * work.share)} of "
+                f"{count_of(round_points(unit.points), 'point')}"
+            )
             unit_feedback = UnitFeedback(
                 title=f"Unit {unit.number}: {unit.name}",
                 is_complete=work.share == 1,

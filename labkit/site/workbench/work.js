@@ -102,8 +102,9 @@ export async function exportWork(app) {
 export async function importWork(app, file) {
   const files = await unzip(file);
   const fileCount = countWork(files);
-  const question =
-    `Import ${fileCount} files from ${file.name}? They replace your files of the same names.`;
+  const question = fileCount === 1
+    ? `Import 1 file from ${file.name}? It replaces your file of the same name.`
+    : `Import ${fileCount} files from ${file.name}? They replace your files of the same names.`;
   if (!confirm(question)) return { fileCount: 0, news: [] };
 
   const news = [];

@@ -67,7 +67,9 @@ async function onImport(app, fileChooser) {
   const [file] = fileChooser.files;
   try {
     const { fileCount, news } = await importWork(app, file);
-    if (fileCount) notify(app, "success", `Imported ${fileCount} files.`);
+    if (fileCount) {
+      notify(app, "success", `Imported ${fileCount} file${fileCount === 1 ? "" : "s"}.`);
+    }
     if (news.length) showNotice("The course has changed since that export", news);
   } catch (error) {
     const advice = "Choose a file from Export work.";

@@ -8,6 +8,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from labkit.engine.trace.descriptions import count_of
 from labkit.testbed.engines.base import LIBRARY_TIMEOUT, LOOPBACK, Engine
 from labkit.testbed.machine import Machine
 
@@ -168,7 +169,7 @@ class _Connection:
         pipeline.wait(self._required_confirmations, WAIT_MILLISECONDS)
         _, confirmations = pipeline.execute()
         if confirmations < self._required_confirmations:
-            raise TimeoutError(f"{confirmations} replicas confirmed the write")
+            raise TimeoutError(f"{count_of(confirmations, 'replica')} confirmed the write")
 
     def read(self, key: str, value: None) -> list[int]:
         return sorted(map(json.loads, self._primary().smembers(key)))

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
+from labkit.authoring import count_of
 from labkit.view import Replay
 from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
 
@@ -108,7 +109,10 @@ def blocked(cluster: Cluster) -> Replay:
     }
     held_seats = len(cluster.nodes["airline"].held)
     outcome = (
-        f"After {cluster.now / 60:.0f} minutes, the airline still holds {held_seats} seats.",
+        (
+            f"After {cluster.now / 60:.0f} minutes, the airline still holds "
+            f"{count_of(held_seats, 'seat')}."
+        ),
         "It may neither book nor release them until it learns the decision.",
     )
     return Replay(

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Highlight, Move
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Move, count_of
 from labkit.protocols.gfs import ChunkServer, Master, split_into_chunks
 from labkit.view.director import (
     Element,
@@ -171,7 +171,7 @@ def _count_copies(handle: Any, copies: int) -> Item:
         return Item(f"chunk {handle}: lost", colour="red")
     if copies == 1:
         return Item(f"chunk {handle}: 1 copy", colour="amber")
-    return Item(f"chunk {handle}: {copies} copies")
+    return Item(f"chunk {handle}: {count_of(copies, 'copy')}")
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:

@@ -27,6 +27,7 @@ from labkit.authoring import (
     Violation,
     cite,
     cite_stall,
+    count_of,
     describe_value,
     show,
 )
@@ -67,7 +68,8 @@ def _servers_of(place: Callable[[int, int], Any], book: int, page: int) -> list[
             f"place({book}, {page}) returned {server!r}, which is not one of the servers"
         )
     assert len(servers) <= 3, (
-        f"Page {page} of book {book} is on {len(servers)} servers. Three replicas are enough"
+        f"Page {page} of book {book} is on {count_of(len(servers), 'server')}. Three replicas are "
+        "enough"
     )
     assert servers, f"Page {page} of book {book} is on no server"
     if len(set(servers)) < 3:
@@ -176,8 +178,8 @@ def check_copysets(find: Callable[[str], Any], rng: Random) -> str:
     for disk in DISKS:
         partners = set().union(*(copyset for copyset in page_counts if disk in copyset)) - {disk}
         assert len(partners) >= MIN_PARTNERS, (
-            f"Among {tried}, disk {disk} shares pages with {len(partners)} others. A fast repair "
-            f"needs {MIN_PARTNERS}"
+            f"Among {tried}, disk {disk} shares pages with {count_of(len(partners), 'other')}. A "
+            f"fast repair needs {MIN_PARTNERS}"
         )
     return (
         f"For {tried}, the risk is {risk:.2%}, because you use only {len(page_counts):,} sets of "

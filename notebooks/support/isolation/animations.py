@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
+from labkit.authoring import count_of
 from labkit.view import Replay
 from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag, plain
 
@@ -45,7 +46,7 @@ def lost_update(cluster: Cluster) -> Replay:
         return f"{step.sender.title()} writes {new_balance} too: one euro is lost."
 
     outcome = (
-        f"The bank holds {cluster.nodes['bank'].euros} euros.",
+        f"The bank holds {count_of(cluster.nodes['bank'].euros, 'euro')}.",
         f"Ann and Bob paid in {len(writes)}.",
     )
     return Replay(

@@ -11,7 +11,7 @@ from random import Random
 from statistics import fmean
 from typing import Any
 
-from labkit.authoring import Seeded, StepCheck
+from labkit.authoring import Seeded, StepCheck, count_of
 
 from .queueing import WORK, at_random, simulate
 
@@ -125,8 +125,8 @@ def _simulate_policy(choose: Any, ids: list[int], seed: int) -> tuple[float, lis
         seen_lengths.clear()
         chosen_server = choose(servers, recording_length, random)
         assert len(servers) == len(ids), (
-            f"choose has changed the list `servers` from {len(ids)} to {len(servers)} servers. "
-            "The balancer needs that list for the next order."
+            f"choose has changed the list `servers` from {len(ids)} to "
+            f"{count_of(len(servers), 'server')}. The balancer needs that list for the next order."
         )
         assert isinstance(chosen_server, int) and chosen_server in positions, (
             f"choose returned {chosen_server!r:.60}, which is not in `servers`."

@@ -27,6 +27,7 @@ from labkit.authoring import (
     Violation,
     cite,
     cite_stall,
+    count_of,
     describe_call,
     describe_value,
 )
@@ -322,8 +323,8 @@ def _check_replies(cluster: Cluster, leader_id: str, fetch: type, rng: Random) -
     reply: Any = request.reply
     assert reply is not None, f"{setting} It does not answer."
     assert (list(reply.records), reply.watermark) == (leader.log[offset:], watermark), (
-        f"{setting} It replies with {len(reply.records)} records and a high watermark of "
-        f"{reply.watermark}. It should send its records from that offset on, and {watermark}."
+        f"{setting} It replies with {count_of(len(reply.records), 'record')} and a high watermark "
+        f"of {reply.watermark}. It should send its records from that offset on, and {watermark}."
     )
 
 

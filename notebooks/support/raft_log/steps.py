@@ -24,6 +24,7 @@ from labkit.authoring import (
     Violation,
     cite,
     cite_stall,
+    count_of,
     describe_call,
     describe_step,
     describe_value,
@@ -432,7 +433,7 @@ def check_figure_8(find: Callable[[str], Any]) -> tuple[str, Trace]:
 
     progress = ""
     for number, (_, steps) in enumerate(report.reached, start=1):
-        progress += f"Picture {number} is reached after {steps} steps. "
+        progress += f"Picture {number} is reached after {count_of(steps, 'step')}. "
 
     if report.counterexample is not None:
         return (

@@ -22,6 +22,7 @@ from labkit.authoring import (
     Violation,
     cite,
     cite_stall,
+    count_of,
     describe_step,
     describe_value,
 )
@@ -295,7 +296,7 @@ def report_retries(trace: Trace) -> str:
 def describe_bill(trace: Trace) -> str:
     past = Past.of(trace)
     return (
-        f"By the end of the run, Ann has paid {_cups_paid_for(past)} times for "
+        f"By the end of the run, Ann has paid {count_of(_cups_paid_for(past), 'time')} for "
         f"{_cups_received(past)} coffees."
     )
 
@@ -377,7 +378,8 @@ def _mixed_up_bill(past: Past, bill: Envelope) -> Violation | None:
     price = past.state["bar"]["prices"][drink]
     if bill["euros"] != price:
         return Violation(
-            f"{guest}'s bill says {bill['euros']} euros, but the bar's price of {drink} is {price}",
+            f"{guest}'s bill says {count_of(bill['euros'], 'euro')}, but the bar's price of "
+            f"{drink} is {price}",
             ["waiter"],
             hint="`await self.call(...)` returns the bar's reply, which has the field `euros`",
             evidence=evidence,

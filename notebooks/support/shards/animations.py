@@ -10,6 +10,7 @@ from itertools import groupby
 from typing import Any
 
 from labkit import Cluster
+from labkit.authoring import count_of
 from labkit.view import Replay
 from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
 
@@ -61,7 +62,7 @@ def ann(cluster: Cluster) -> Replay:
     def tag(flight: SendRecord) -> Tag | None:
         if flight.name == "Basket":
             return Tag(
-                f"{len(flight.message['things'])} items",
+                f"{count_of(len(flight.message['things']), 'item')}",
                 colour="amber",
                 pictogram="shopping-basket",
             )
@@ -70,7 +71,10 @@ def ann(cluster: Cluster) -> Replay:
         return None
 
     def caption_copy(step: NarratedStep) -> str | None:
-        return f"The new server stores the copy, which has {len(step.message['things'])} items."
+        return (
+            "The new server stores the copy, which has "
+            f"{count_of(len(step.message['things']), 'item')}."
+        )
 
     def caption_addition(step: NarratedStep) -> str | None:
         if step.time > handover_time and "basket" in step.changed:

@@ -26,6 +26,7 @@ from labkit.authoring import (
     Violation,
     cite,
     cite_stall,
+    count_of,
     describe_step,
 )
 from labkit.explore import Until
@@ -235,7 +236,7 @@ def _find_write_after_handover(past: Past, step: Step) -> Violation | None:
     size_before = len(step.before["basket"] or [])
     size = len(step.after["basket"] or [])
     if step.node == "old" and size > size_before and past.sent("old", "Basket"):
-        growth = f"from {size_before} to {size} items"
+        growth = f"from {size_before} to {count_of(size, 'item')}"
         text = f"old had sent the basket to new, and then its own copy grew {growth}"
         evidence = [
             cite(step, f"{describe_step(step)}, and its copy grows {growth}", attribute="basket"),
@@ -262,7 +263,9 @@ def _find_lost_item(past: Past, step: Step) -> Violation | None:
         hint = ""
         if basket and step.message in past.received("new", "Basket")[1:]:
             hint = "The basket has arrived again. Has Ann added to it since the first time?"
-        old_basket = f"new now has {len(step.before['basket'] or [])} items in the basket"
+        old_basket = (
+            f"new now has {count_of(len(step.before['basket'] or []), 'item')} in the basket"
+        )
         evidence = [
             cite(
                 step,
@@ -328,7 +331,7 @@ def _find_incomplete_basket(past: Past) -> Violation | None:
         hint = "Three in ten messages get lost. Does old try again before it is switched off?"
     evidence = [
         *cite_stall(past, "old", kind="Basket"),
-        past.cite("new", "basket", f"new has {item_count} items from here on"),
+        past.cite("new", "basket", f"new has {count_of(item_count, 'item')} from here on"),
     ]
     text = "at the end, Ann's last item is not confirmed"
     if past.state["new"]["basket"] is None:

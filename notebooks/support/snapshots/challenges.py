@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Event
-from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, count_of
 from labkit.view.director import Focus, NarratedStep, SendRecord, Tag
 
 from .animations import ALL_COINS, PICTOGRAMS, balance_label, draw_audit, report_times
@@ -134,7 +134,10 @@ def _why_total_is_right(cluster: Cluster) -> Loss | str:
     missed_transfers, _ = _miscounted_transfers(cluster)
     missed = _coins(missed_transfers)
     if missed:
-        reason = f"By chance, she missed {missed} coins and counted {missed} others twice."
+        reason = (
+            f"By chance, she missed {count_of(missed, 'coin')} and counted "
+            f"{count_of(missed, 'other')} twice."
+        )
     else:
         reason = "By chance, every coin was in exactly one report."
     return Loss(f"{reason} Rewind, and count again.", is_bad_luck=True)

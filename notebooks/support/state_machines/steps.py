@@ -11,7 +11,7 @@ from itertools import pairwise
 from typing import Any
 
 from labkit import Cluster, Node, Trace
-from labkit.authoring import Past, Seeded, StepCheck
+from labkit.authoring import Past, Seeded, StepCheck, count_of
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 ORDERS = 10
@@ -124,7 +124,8 @@ def _explore(
             cause = "Does each of them apply the same commands, with the same effect?"
         raise AssertionError(f"The replicas compute different moves. {cause}")
     assert len(node.moves) == len(commands), (
-        f"Ann sends {len(commands)} commands, but the rover makes {len(node.moves)} moves"
+        f"Ann sends {count_of(len(commands), 'command')}, but the rover makes "
+        f"{count_of(len(node.moves), 'move')}"
     )
     tosses = []
     for command, move in zip(commands, node.moves, strict=True):

@@ -23,6 +23,7 @@ from labkit.authoring import (
     cite,
     cite_stall,
     cite_traffic,
+    count_of,
 )
 from labkit.view.director import join_names
 
@@ -174,8 +175,8 @@ def report_silence(trace: Trace) -> str:
     messages = Past.of(trace).sent()
     return (
         f"In a test with {len(trace.nodes)} villagers, all heard the rumour, and fell silent after "
-        f"{messages[-1].time:.1f} s and {len(messages)} messages. A message that confirms another "
-        "is called an acknowledgement."
+        f"{messages[-1].time:.1f} s and {count_of(len(messages), 'message')}. A message that "
+        "confirms another is called an acknowledgement."
     )
 
 

@@ -170,5 +170,5 @@ def test_an_exception_in_a_node_is_a_violation():
     story = three()
     assert no_errors(story.trace) is None
     story.add("error", "n2", data={"error": "ValueError: no", "where": "line 3, in start"})
-    expected = "No exceptions: n2 raised ValueError: no (line 3, in start) (at 0.000 s, event 6)"
+    expected = "No exceptions: n2 raised ValueError: no (line 3, in start) (at 0.000 s)"
     assert str(no_errors(story.trace)) == expected

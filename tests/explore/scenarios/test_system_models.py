@@ -280,7 +280,7 @@ def test_a_topology_gives_the_size_of_the_cluster():
 @pytest.mark.parametrize(
     ("program", "clusters", "words"),
     [
-        ({"a": Counter}, 5, "the program has 1 nodes, but the model"),
+        ({"a": Counter}, 5, "the program has 1 node, but the model"),
         ([Counter, Node], 3, "does not say which node runs which"),
         (Counter, {"a": "Server"}, "need a class called Server"),
     ],

@@ -108,4 +108,4 @@ def test_feedback_on_units_says_which_task_fails(
     work = UnitWork(unit="intro", tasks=tasks, votes=[], challenges={})
     result = GradingResult(Grade(status="wrong", score=0.5, max=1, ran=True, units=[work]))
     text = attached(name, result, tmp_path / "grades", "unit-intro").decode()
-    assert "1 of 2 done: 0.5 of 1 points" in text and "✗ Task: Be patient – It gives up." in text
+    assert "1 of 2 done: 0.5 of 1 point" in text and "✗ Task: Be patient – It gives up." in text

@@ -221,7 +221,7 @@ class EditAudit:
     def _loss(self, case: _Case, edited: str) -> Finding:
         result = self._judge(case, edited, case.seeds)
         seed = "" if result.seed is None else f" with seed {result.seed}"
-        points = f"{result.points:g} of {result.max:g} points"
+        points = f"{result.points:g} of {count_of(result.max, 'point')}"
         return Finding("problem", f"gets {points} in {case.part}{seed}: “{result.told}”")
 
     def _lost_catch(self, case: _Case, edited: str, relation: Relation) -> Finding | None:
@@ -255,7 +255,7 @@ class EditAudit:
                 "the part needs more runs, or its scenario relies on what was edited"
             )
         return Finding(
-            "problem", f"gains {gain:g} of {result.max:g} points in {case.part}. {reason}"
+            "problem", f"gains {gain:g} of {count_of(result.max, 'point')} in {case.part}. {reason}"
         )
 
     @cached_property

@@ -70,7 +70,9 @@ export class Legend {
       entries.push(symbolEntry(arc, `timer: ${timers.join(", ")}`));
     }
     if (scene.hidden) {
-      const text = `${scene.hidden} more messages in flight are not drawn`;
+      const text = scene.hidden === 1
+        ? "1 more message in flight is not drawn"
+        : `${scene.hidden} more messages in flight are not drawn`;
       entries.push(html("span", { class: "lk-sign lk-muted" }, text));
     }
     setChildren(this.element, entries);
