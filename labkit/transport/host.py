@@ -262,6 +262,11 @@ class Host:
         """
         return self.process is None or self.process.understands(kind)
 
+    def why_unhandled(self, kind: type, sender: str) -> str:
+        """Say why the node cannot take a message that it does not understand."""
+        assert self.process is not None
+        return self.process.why_unhandled(kind, sender)
+
     def stop(self, why: str = "fault") -> None:
         """End the node's process as a crash does, losing the writes that were not synced."""
         if self.process is not None:

@@ -378,9 +378,16 @@ def _fate_of(past: Past, request: Envelope) -> _Fate:
         )
 
     text = f"{asker} receives {_describe(answer)} from {receiver}"
+    if answer.request is None and _is_call(past, request):
+        text += ", which is not the reply to its `call`"
     is_ignored = not (answer_arrival.changed or answer_arrival.sent or answer_arrival.written)
     facts = [cite(arrival, receiving), replace(cite(answer_arrival, text), is_trigger=True)]
     return _Fate(facts, is_answered=True, is_ignored=is_ignored)
+
+
+def _is_call(past: Past, request: Envelope) -> bool:
+    call_ids = past.trace.causes.calls.get(request.sender, {}).values()
+    return (request.original or request).id in call_ids
 
 
 def _describe_silence(past: Past, arrival: Step, request: Envelope) -> str:
@@ -389,10 +396,9 @@ def _describe_silence(past: Past, arrival: Step, request: Envelope) -> str:
     Unless it is a call, any later message to the asker may be its answer, even a heartbeat.
     """
     asker = request.sender
-    is_call = (request.original or request).id in past.trace.causes.calls.get(asker, {}).values()
     since_arrival = past.sent(arrival.node, to=asker, since=arrival.time)
     sent_back = [sent for sent in since_arrival if sent.seq > arrival.first]
-    if is_call or not sent_back:
+    if _is_call(past, request) or not sent_back:
         return ", and no reply follows"
     return "" if sent_back[0].step is arrival else f", and sends nothing to {asker} in this step"
 

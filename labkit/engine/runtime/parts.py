@@ -128,11 +128,11 @@ class PartProcess:
 
     def deliver(self, message: Any, sender: str) -> Any:
         """Run the part's handler for a message, and return its result."""
-        message = without_part(message)
-        handler = self.handler(type(message))
+        own_message = without_part(message)
+        handler = self.handler(type(own_message))
         if handler is None:
-            raise HandlerError(handlers.why_none(type(self.node), type(message)))
-        return self._address_result(handler(self.node, message, sender))
+            raise HandlerError(self.main.why_unhandled(type(message), sender))
+        return self._address_result(handler(self.node, own_message, sender))
 
     def handler(self, kind: type) -> Callable[..., Any] | None:
         """Return the part's handler for a message class, or None."""

@@ -444,3 +444,24 @@ def test_a_quoted_message_keeps_all_of_its_short_fields(entries, shown):
     message = {"$": "AppendEntries", "term": 3, "leader": "n5", "previous_index": 11}
     message |= {"previous_term": 3, "entries": entries, "commit_index": 11}
     assert describe_value(message) == f"AppendEntries({fields}, entries={shown}, commit_index=11)"
+
+
+def test_a_stall_says_that_a_sent_message_does_not_reply_to_a_call():
+    class Caller(Node):
+        async def start(self):
+            if self.id == "n1":
+                await self.call("n2", Read(), timeout=None)
+
+        @on(Read)
+        def read(self, msg, sender):
+            self.send(sender, Reply(7))
+
+        @on(Reply)
+        def reply(self, msg, sender):
+            pass
+
+    cluster = Cluster(Caller, size=2)
+    cluster.run(1.0)
+    assert texts(cite_stall(Past.of(cluster.trace), "n1"))[-1] == (
+        "n1 receives Reply(value=7) from n2, which is not the reply to its `call`"
+    )

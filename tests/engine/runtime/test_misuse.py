@@ -429,3 +429,64 @@ def test_an_interrupt_while_a_run_is_set_up_leaves_such_a_traceback_too(monkeypa
     with pytest.raises(KeyboardInterrupt) as interrupt:
         cluster.run(1.0)
     assert all(entry._rawentry.tb_lineno is not None for entry in interrupt.traceback)
+
+
+class AnswersBySending(Node):
+    delay = 0.0
+
+    @on(Ask)
+    async def ask(self, msg, sender):
+        await self.sleep(self.delay)
+        self.send(sender, Answer(n=msg.n))
+
+
+class Asker(Node):
+    async def start(self):
+        with contextlib.suppress(TimeoutError):
+            await self.call("n2", Ask(n=1), timeout=0.3)
+
+    @on(Ask)
+    def ask(self, msg, sender):
+        """Without any handler, the node would keep all messages for `receive`."""
+
+
+def with_part(program):
+    class Whole(Node):
+        def start(self):
+            self.inner = self.part("inner", program)
+
+    return Whole
+
+
+@pytest.mark.parametrize("wrap", [lambda program: program, with_part], ids=["node", "part"])
+@pytest.mark.parametrize(("seconds", "waits"), [(0.0, "waits"), (0.5, "has waited")])
+def test_a_send_that_answers_a_call_is_explained(wrap, seconds, waits):
+    class Callee(AnswersBySending):
+        delay = seconds
+
+    with pytest.raises(NodeError) as raised:
+        pair(wrap(Asker), wrap(Callee)).run(1.0)
+    text = str(raised.value)
+    assert f"(it handles Ask): n1 {waits} in `call` for n2's reply to Ask" in text
+    assert "the handler of Ask returns, or one that is passed to `answer`" in text
+    assert "add a method" not in text
+
+
+def test_a_timeout_points_out_an_answer_that_went_to_the_inbox():
+    class HasNoHandlers(Node):
+        async def start(self):
+            await self.call("n2", Ask(n=1), timeout=0.3)
+
+    with pytest.raises(NodeError, match=r"It sent Answer, which is no reply\. Only a message"):
+        pair(HasNoHandlers, AnswersBySending).run(1.0)
+
+
+def test_a_call_that_was_answered_is_not_blamed_for_a_missing_handler():
+    class Repeater(Node):
+        @on(Ask)
+        def ask(self, msg, sender):
+            self.after(0.2, self.send, sender, Answer(n=2))
+            return Answer(n=1)
+
+    with pytest.raises(NodeError, match=r"add a method with @on\(Answer\)"):
+        pair(Asker, Repeater).run(1.0)
