@@ -255,6 +255,8 @@ def test_a_workload_may_run_into_a_timeout():
         ({"rules": [3]}, "3 is not a rule"),
         ({"rules": [lambda trace: True]}, "returned True: .* must return None if it holds"),
         ({"rules": [lambda moment: moment.state]}, "decorate it with @invariant"),
+        ({"rules": [lambda h: linearizable(h)]}, "not a history.* name its parameter `history`"),
+        ({"rules": [lambda h: h.operations]}, "name its parameter `history`"),
         ({"model": 3}, "pass a SystemModel"),
         ({"runs": 0}, "runs=0"),
         ({"seconds": "x"}, "seconds='x'"),

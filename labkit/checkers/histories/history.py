@@ -82,6 +82,10 @@ _FORMATS = {
 _MAX_PRINTED_OPERATIONS = 12
 
 
+class NotAHistory(LabkitError):
+    """A checker got a trace, or some other object, in place of a history."""
+
+
 class History(Displayable):
     """The operations of a system's clients. Iteration yields each `Op` in order of invocation.
 
@@ -131,7 +135,7 @@ class History(Displayable):
         self.initial = initial
         self.independent = independent
         if isinstance(events, Trace) or not isinstance(events, Iterable):
-            raise LabkitError(
+            raise NotAHistory(
                 f"a {type(events).__name__} is not a history: pass cluster.history, or "
                 "History.of(trace)"
             )

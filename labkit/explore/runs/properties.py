@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from labkit.checkers.histories.history import History
+from labkit.checkers.histories.history import History, NotAHistory
 from labkit.checkers.histories.verdict import Verdict
 from labkit.checkers.runs.client_properties import violation_of
 from labkit.checkers.runs.evidence import cite
@@ -36,6 +36,7 @@ Property = Callable[..., Any]
 REQUIRED_ATTRIBUTES = "Required attributes"
 
 _INVARIANT_HINT = "If it is a condition on the nodes' states, decorate it with @invariant"
+_HISTORY_HINT = "To get the clients' history instead of the trace, name its parameter `history`"
 
 
 class _MissingAttribute(KeyError):
@@ -259,11 +260,18 @@ def judge(check: Property, trace: Trace, *, strict: bool = False) -> Violation |
     try:
         answer = check(History.of(trace) if _takes_history(check) else trace)
     except Exception as error:
+        if isinstance(error, NotAHistory) and _may_want_history(check):
+            raise LabkitError(
+                f"the rule {name_of(check)} gave a checker something that is not a history. "
+                f"{_HISTORY_HINT}"
+            ) from error
         if strict or isinstance(error, LabkitError):  # `Undecided` is one too.
             raise
         is_pass_of_rules = getattr(check, "func", None) is first_violation
         culprit = "a rule" if is_pass_of_rules else f"the rule {name_of(check)}"
         hint = f". {_INVARIANT_HINT}" if getattr(error, "obj", None) is trace else ""
+        if _may_want_history(check) and _first_parameter(check) != "trace":
+            hint += f". {_HISTORY_HINT}"
         raise LabkitError(
             f"{culprit} failed (seed {trace.seed}): {describe_error(error)}{hint}"
         ) from error
@@ -307,16 +315,26 @@ def is_of_clients(check: Property) -> bool:
 
 
 def _takes_history(check: Property) -> bool:
+    return _first_parameter(check) == "history"
+
+
+def _may_want_history(check: Property) -> bool:
+    """Return whether a property is a plain function, and gets the trace."""
+    return _first_parameter(check) not in ("", "history")
+
+
+def _first_parameter(check: Property) -> str:
+    """Return the name of a plain function's first parameter, or "" for any other property."""
     # Reading a signature is slow, so what is known to take a trace is answered first.
     if check is no_errors or isinstance(check, Rule | Invariant):
-        return False
+        return ""
     if getattr(check, "func", None) is first_violation:
-        return False
+        return ""
     try:
         parameters = inspect.signature(check).parameters
     except TypeError, ValueError:
-        return False
-    return next(iter(parameters), "") == "history"
+        return ""
+    return next(iter(parameters), "")
 
 
 def name_of(function: Any) -> str:
