@@ -2,7 +2,18 @@
 
 from __future__ import annotations
 
-from labkit.authoring import Call, Cause, Envelope, Evidence, Past, cite, cite_stall
+from labkit.authoring import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Fields,
+    Past,
+    Step,
+    cite,
+    cite_stall,
+    nested_values,
+)
 
 from .given import DRIFT, LEASE, SERVER, STORAGE
 
@@ -130,7 +141,7 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
         for step in past.steps(SERVER, since=first.time)
         if first.seq < step.first and step.time <= second.time
     ]
-    stale_releases = []
+    stale_releases: list[Step] = []
     for step in steps_between:
         if not step.message or step.message.kind != "Release":
             continue
@@ -138,8 +149,7 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
         latest_grant = [grant for grant in grants if grant.seq < step.first][-1]
         if step.message["token"] == latest_grant["token"]:
             return _why_held_after_release(step.message, first, latest_grant)
-        if "holder" in step.changed:  # otherwise the server has rightly ignored it
-            stale_releases.append(step.message)
+        stale_releases.append(step)
 
     for step in steps_between:
         if step.cause == "boot":
@@ -148,14 +158,9 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
                 "last?"
             )
             return Cause("after-restart", hint, [cite(step, f"{SERVER} restarts")])
-    if stale_releases:
-        release = stale_releases[-1]
-        hint = (
-            f"{fact} under token {first['token']}. In between, a Release for token "
-            f"{release['token']} changed `holder`, although it was not for the latest grant: does "
-            "the server check which grant a Release is for?"
-        )
-        return Cause("stale-release", hint, [_cite_release(release)])
+    if cause := _why_freed_by_stale_release(past, stale_releases, first, second):
+        hint = f"{fact} under token {first['token']}. In between, {cause.hint}"
+        return cause._replace(hint=hint)
     if gap < SHORTEST_LEASE - TIME_TOLERANCE:
         hint = f"{fact}. Does it wait until the lock is released, or the latest lease has expired?"
         return Cause("lease-not-over", hint)
@@ -164,6 +169,60 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
         "worker's is slow?"
     )
     return Cause("drift", hint)
+
+
+def _why_freed_by_stale_release(
+    past: Past, arrivals: list[Step], first: Envelope, second: Envelope
+) -> Cause | None:
+    """Say what Releases for other grants did between two grants, unless the server ignored them.
+
+    The lab prescribes none of the server's attributes. So where no message or public value shows
+    whether a Release freed the lock, the hint says only that it arrived.
+    """
+    undecided: Cause | None = None
+    for arrival in arrivals:
+        release = arrival.message
+        assert release is not None
+        subject = f"a Release for token {release['token']}"
+        evidence = [_cite_release(release)]
+
+        before = _attributes_naming(arrival.before, first.receiver)
+        after = _attributes_naming(arrival.after, first.receiver)
+        if second.step is arrival:
+            effect = "led to that grant"
+        elif before and not after:
+            effect = f"removed {first.receiver} from `{before[0]}`"
+        else:
+            # A server that records its holder in public, and changes nothing, has ignored it.
+            is_ignored = bool(before) and not arrival.changed
+            if not (is_ignored or _refuses_after(past, arrival, first, second)):
+                hint = f"it received {subject}, which was not for the latest grant"
+                undecided = Cause("granted-early", hint, evidence)
+            continue
+        hint = (
+            f"{subject} {effect}, although it was not for the latest grant: does the server check "
+            "which grant a Release is for?"
+        )
+        return Cause("stale-release", hint, evidence)
+    return undecided
+
+
+def _attributes_naming(state: Fields, worker: str) -> list[str]:
+    return [name for name, value in state.items() if worker in nested_values(value)]
+
+
+def _refuses_after(past: Past, arrival: Step, first: Envelope, second: Envelope) -> bool:
+    """Return whether the server refused another worker between a step and the second grant."""
+    if second.cause is None or second.cause.kind != "Acquire":
+        return False  # It queues requests, so one without an immediate grant may not be refused.
+    return any(
+        arrival.seq < step.first
+        and step.seq < second.seq
+        and step.message is not None
+        and step.message.kind == "Acquire"
+        and step.message.sender != first.receiver
+        for step in past.steps(SERVER, since=arrival.time)
+    )
 
 
 def _why_held_after_release(release: Envelope, held: Envelope, released: Envelope) -> Cause:

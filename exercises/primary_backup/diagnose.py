@@ -616,6 +616,10 @@ def _why_repeated(past: Past, write: Call, reply: Envelope) -> Cause | None:
     transfer = _handover(past, server, before=reply.seq).first
     if transfer is None or transfer.message is None:
         return None
+    # If the store is private, the first step that changes a public attribute may be another one.
+    copy = transfer.message
+    if not (_has_write(past, write, copy.message) or copy.contains(write.request)):
+        return None
     earlier_receipts = [
         step
         for step in past.steps(transfer.message.sender, write.time)

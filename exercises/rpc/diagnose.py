@@ -106,7 +106,31 @@ def cite_arrival(past: Past, step: Step) -> Evidence:
         text += ", and crashes"
     else:
         text += ", and sends no Reply"
-    return cite(step, text, attribute="store.data" if "store.data" in step.changed else "")
+    return cite(step, text, attribute=next(iter(_tables_written(step)), ""))
+
+
+def _tables_written(step: Step) -> list[str]:
+    """Return the public dicts in which a step set a command's key to the value that it answered."""
+    if step.message is None or step.message.kind != "Request":
+        return []
+    command = step.message["command"]
+    answers = [reply["answer"] for reply in step.sent if reply.kind == "Reply"]
+    if not isinstance(command, dict):
+        return []
+    return [
+        name
+        for name, table in step.changed.items()
+        if isinstance(table, dict) and command.get("key") in table
+        if table[command["key"]] in answers
+    ]
+
+
+def _data_attribute(past: Past) -> str | None:
+    """Return the attribute in which the server shows its data, or None if it shows none.
+
+    The lab prescribes no attribute, so the data is recognized by its contents.
+    """
+    return next((name for step in past.steps(SERVER) for name in _tables_written(step)), None)
 
 
 def _restart_between(past: Past, node: str, first_seq: int, last_seq: int) -> list[Evidence]:
@@ -331,15 +355,20 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
 def _why_lost_in_crash(past: Past, arrival: Step, end_seq: float) -> Cause | None:
     """Detect that a restart lost data, between the arrival of a write and a later event."""
     assert arrival.message is not None
+    data = _data_attribute(past)
     for boot in past.boots(SERVER, arrival.time):
-        data = boot.after["store.data"]  # None if the design keeps its data elsewhere
-        is_intact = data is not None and data == boot.before["store.data"]
+        is_intact = data is not None and boot.after.get(data) == boot.before.get(data)
         if not arrival.seq < boot.seq < end_seq or (is_intact and not arrival.interrupted):
             continue
 
         request = f"{arrival.message.sender}'s Request {arrival.message['number']}"
         steps = [step for step in past.steps(SERVER) if arrival.seq <= step.seq < boot.seq]
+        evidence = [cite(boot, "The server restarts")]
         if arrival.interrupted or any(step.written for step in steps):
+            if data is None:  # The data may have survived, and be wrong for another reason.
+                return Cause(
+                    "restarted", f"The server restarted after receiving {request}", evidence
+                )
             hint = (
                 f"The server restarted after receiving {request}, and a value is missing. "
                 "Is the whole store saved in one write, after `apply` and before the reply? Is it "
@@ -351,24 +380,27 @@ def _why_lost_in_crash(past: Past, arrival: Step, end_seq: float) -> Cause | Non
                 "value is missing. `self.disk[key] = value` writes to the disk, but a later change "
                 "to `value`, or to a value that was read from the disk, does not"
             )
-        return Cause("lost-in-crash", hint, [cite(boot, "The server restarts")])
+        return Cause("lost-in-crash", hint, evidence)
     return None
 
 
-def _changes_data(past: Past, step: Step) -> bool:
-    """Return whether a step changed the store's data.
+def _changes_data(past: Past, step: Step, data: str) -> bool:
+    """Return whether a step changed the attribute `data`.
 
     If a crash interrupted the step, the next boot shows what had reached the disk.
     """
     state_after = step.after
     if step.interrupted and (later_boots := past.boots(step.node, step.time)):
         state_after = later_boots[0].after
-    return bool(step.before["store.data"] != state_after["store.data"])
+    return bool(step.before.get(data) != state_after.get(data))
 
 
 def _why_executed_again(past: Past, write: Call) -> Cause | None:
     """Detect that two copies of a write changed the data, and say in which circumstances."""
-    executions = [step for step in arrivals(past, write) if _changes_data(past, step)]
+    data = _data_attribute(past)
+    if data is None:
+        return None
+    executions = [step for step in arrivals(past, write) if _changes_data(past, step, data)]
     if len(executions) < 2:
         return None
     first, second = executions[:2]
@@ -397,6 +429,9 @@ def _why_executed_again(past: Past, write: Call) -> Cause | None:
     if restart and (first.interrupted or is_undone):
         hint = f"{fact}, after a restart. {SAVED_TOGETHER}"
         return Cause("duplicate-after-crash", hint, evidence + restart)
+    if restart and not any(step.changed.keys() - {data} for step in executions):
+        # The server shows no saved replies. They may be private, and have been lost in the crash.
+        return Cause("duplicate-executed", f"{fact}, after a restart", evidence + restart)
     advice = "Does it still have the saved reply, and look it up by client and number?"
     return Cause("duplicate-executed", f"{fact}. {advice}", evidence)
 
@@ -475,7 +510,7 @@ def _why_reply_is_foreign(past: Past, reply: Envelope, first_reply: Envelope) ->
         )
         return Cause("reply-changed", hint, [*evidence, cite_arrival(past, first_reply.step)])
 
-    if _seems_executed(past, first_reply):
+    if _may_be_executed(past, first_reply):
         return None  # so another client can have got the same answer only by coincidence
     for other in past.sent(SERVER, "Reply"):
         is_same = (other["number"], other["answer"]) == (number, reply["answer"])
@@ -489,14 +524,17 @@ def _why_reply_is_foreign(past: Past, reply: Envelope, first_reply: Envelope) ->
     return None
 
 
-def _seems_executed(past: Past, reply: Envelope) -> bool:
-    """Return whether a reply's step changed the data, or answered a read with the key's value."""
+def _may_be_executed(past: Past, reply: Envelope) -> bool:
+    """Return whether a reply may have come from executing its request's command."""
     assert reply.step is not None and reply.cause is not None
     command = reply.cause["command"]
-    data = reply.step.before["store.data"]
-    if command["$"] == "Get" and isinstance(data, dict):
-        return bool(data.get(command["key"], "") == reply["answer"])
-    return _changes_data(past, reply.step)
+    data = _data_attribute(past)
+    if data is None:
+        return str(reply["answer"]).endswith(command.get("value", ""))
+    table = reply.step.before.get(data)
+    if command["$"] == "Get" and isinstance(table, dict):
+        return bool(table.get(command["key"], "") == reply["answer"])
+    return _changes_data(past, reply.step, data)
 
 
 def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -> Cause:

@@ -70,8 +70,11 @@ def _cite_last_changes(past: Past, shard: int) -> list[Evidence]:
 def _with_doubt_about_log(past: Past, cause: Cause) -> Cause:
     """Add a question if a server has changed `owns` in a step in which it applied no command.
 
-    That is only a doubt, because a correct program may update this attribute in a loop.
+    That is only a doubt, because a correct program may update this attribute in a loop. And only
+    a server that builds on `Replica` is sure to show, in `index`, when it applies a command.
     """
+    if not applied_entries(past):
+        return cause
     for step in past.steps():
         if step.cause != "boot" and "owns" in step.changed and "index" not in step.changed:
             question = (
@@ -154,8 +157,10 @@ def _wrong_shard(commands: Commands, key: str) -> Account | None:
     shard = shard_of(key)
     facts = []
     hint = ""
+    # A command without a field `shard` may have reached any shard.
+    untraced_calls = [call for entry, call in commands if entry.shard is None and entry.names(key)]
     for entry, call in commands:
-        if entry.shard in (None, shard) or not entry.names(key):
+        if entry.shard in (None, shard) or not entry.names(key) or call in untraced_calls:
             facts.append(entry.cite(call))
         else:
             facts.append(entry.cite(call, f", but {key} is in shard {shard}"))

@@ -578,8 +578,8 @@ def _leftover_key(past: Past, server: str, key: str, location: str, fact: Eviden
         f"the hand-over of shard {shard} has not finished in time: {kept}, and the new owner "
         f"{new_owner} shows no copy of it"
     )
-    hint = "What is the hand-over waiting for, and what makes it try again?"
-    return Leftover(text, facts, shard, hint, is_missing_at_owner=True)
+    # No hint: this move may be stuck itself, or held up by another shard that has been lost.
+    return Leftover(text, facts, shard, is_missing_at_owner=True)
 
 
 def _find_leftover(past: Past, server: str, owners: list[Any]) -> Leftover | None:

@@ -61,30 +61,81 @@ def _explain_lagging_voter(vote: Envelope) -> Cause | None:
     return Cause("voter-keeps-term", hint, [fact])
 
 
+def _vote_attributes(past: Past) -> list[str]:
+    """Return the public attributes that named the candidate after every granted `Vote`.
+
+    A lab leaves it to the program where it keeps its vote, so the list may be empty.
+    """
+    holders = [
+        [name for name, value in vote.step.after.items() if value == vote.receiver]
+        for vote in past.sent(kind="Vote")
+        if vote["granted"] is True and vote.step is not None and not vote.step.interrupted
+    ]
+    if not holders:
+        return []
+    names = [name for name in holders[0] if all(name in others for others in holders)]
+
+    # An attribute that also follows a leader, or whoever was last heard, is not the vote.
+    for step in past.steps():
+        message = step.message
+        if message is not None and message.kind != "RequestVote":
+            names = [name for name in names if step.changed.get(name) != message.sender]
+    return names
+
+
+def _mentions(data: object, node: str) -> bool:
+    return re.search(rf"\b{node}\b", str(data)) is not None
+
+
+def _explain_cleared_vote(
+    past: Past, first_vote: Step, candidate: str, vote_attributes: list[str]
+) -> Cause | None:
+    """Detect that a server removed its vote from an attribute or its disk, in the vote's term."""
+    node = first_vote.node
+    term = first_vote.after["term"]
+    advice = "in the same term. Reset it only when the term changes"
+    saved_keys: list[str] = []  # where the vote is on the disk
+    for step in past.steps(node)[:-1]:  # the last one is the second vote itself
+        if step.cause == "boot" or step.after["term"] != term:
+            continue
+        if step.seq <= first_vote.seq:
+            if any(sent.kind in ("Vote", "RequestVote") for sent in step.sent):
+                saved_keys += [
+                    key for key in step.written if _mentions(step.written[key], candidate)
+                ]
+            continue
+
+        for name in vote_attributes:
+            if name in step.changed and step.before.get(name) == candidate:
+                fact = cite(step, f"{node} resets {name} in term {term}", attribute=name)
+                hint = f"{node} reset {name} on {_cause_of(step)}, {advice}"
+                return Cause("vote-cleared", hint, [fact])
+        if step.interrupted:
+            continue  # It may have been entering a new term, which `after` does not show.
+        for key in saved_keys:
+            if key in step.written and not _mentions(step.written[key], candidate):
+                removal = f"{candidate!r} from `disk[{key!r}]`"
+                fact = cite(step, f"{node} removes {removal} in term {term}")
+                hint = f"{node} removed {removal} on {_cause_of(step)}, {advice}"
+                return Cause("vote-cleared", hint, [fact])
+    return None
+
+
 def double_vote(past: Past, first_vote: Step, candidate: str) -> Cause:
     """Explain why a server voted again after voting for `candidate` in the step `first_vote`."""
     node = first_vote.node
     term = first_vote.after["term"]
     steps = past.steps(node)
-    later_steps = [step for step in steps if step.seq > first_vote.seq]
-
-    for step in later_steps[:-1]:  # the last one is the second vote itself
-        old_votes = {name: plain(value) for name, value in step.before.items() if "vot" in name}
-        cleared = [name for name in step.changed if old_votes.get(name) == candidate]
-        if cleared and step.cause != "boot" and step.after["term"] == term:
-            hint = (
-                f"{node} reset {cleared[0]} on {_cause_of(step)}, in the same term. Reset it only "
-                "when the term changes"
-            )
-            fact = cite(step, f"{node} resets {cleared[0]} in term {term}", attribute=cleared[0])
-            return Cause("vote-cleared", hint, [fact])
+    vote_attributes = _vote_attributes(past)
+    if cause := _explain_cleared_vote(past, first_vote, candidate, vote_attributes):
+        return cause
 
     restart = past.cite_restart(node, after=first_vote)
     if not restart:
-        hint = (
-            "Does a candidate remember that it has voted for itself?" if candidate == node else ""
-        )
-        return Cause("votes-again", hint)
+        own_votes = [first_vote.after.get(name) for name in vote_attributes]
+        if candidate == node and own_votes and node not in own_votes:
+            return Cause("votes-again", "Does a candidate remember that it has voted for itself?")
+        return Cause("votes-again")
 
     steps_to_vote = [
         step for step in steps if step.seq <= first_vote.seq and step.after["term"] == term
@@ -94,14 +145,18 @@ def double_vote(past: Past, first_vote: Step, candidate: str) -> Cause:
         for step in steps
         if step.written and step.seq < restart[0].seq
     ]
-    if not any(re.search(rf"\b{candidate}\b", str(step.written)) for step in steps_to_vote):
+    evidence = restart + writes[-1:]
+    if not any(_mentions(step.written, candidate) for step in steps_to_vote):
         hint = (
             f"{node} restarted in between, and had not written {candidate!r} to its disk before "
             "it voted"
         )
-        return Cause("vote-not-durable", hint, restart + writes[-1:])
+        return Cause("vote-not-durable", hint, evidence)
+    if not vote_attributes and steps[-2].cause != "boot":
+        # It may have loaded its vote, and cleared it in a later step without the trace showing it.
+        return Cause("votes-again", evidence=evidence)
     hint = f"{node} had written {candidate!r} to its disk, and restarted in between"
-    return Cause("votes-again-after-restart", hint, restart + writes[-1:])
+    return Cause("votes-again-after-restart", hint, evidence)
 
 
 def miscounted(past: Past, step: Step, vote_count: int, server_count: int) -> Cause:
@@ -426,7 +481,7 @@ def _explain_refusals(past: Past, since: float) -> Cause | None:
         f"{step.node} refused to vote for {request.sender} in term {request['term']}, although it "
         "had not voted in that term"
     )
-    if "last_term" in request.fields:
+    if _describes_log(request):
         own_term, own_index = _end_of_log(step)
         hint += (
             f", and the candidate's log (last term {request['last_term']}, length "
@@ -442,11 +497,16 @@ def _deserves_vote(step: Step) -> bool:
     request = step.message
     if request is None or request.kind != "RequestVote" or request["term"] != step.after["term"]:
         return False
-    if "last_term" not in request.fields:
+    if not _describes_log(request):
         return True
     if step.before.get("discarded") and not step.before.get("log"):
         return False  # the attributes do not show the term of its last entry
     return (request["last_term"], request["last_index"]) >= _end_of_log(step)
+
+
+def _describes_log(request: Envelope) -> bool:
+    """Return whether a `RequestVote` has both fields that the labs with a log give it."""
+    return "last_term" in request.fields and "last_index" in request.fields
 
 
 def _end_of_log(step: Step) -> tuple[int, int]:

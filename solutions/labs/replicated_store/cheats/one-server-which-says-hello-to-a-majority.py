@@ -1,6 +1,6 @@
 # loses.quiet = ["Progress", "asks-the-dead"]
 # loses.crashes = ["Progress", "asks-the-dead"]
-# loses.apart = ["Progress", "no-leader"]
+# loses.apart = ["Progress", "no-raft"]
 # loses.restarts = ["Progress", "asks-the-dead"]
 
 
