@@ -10,7 +10,7 @@ from labkit import Cluster, Message, Node, on
 from labkit.engine.data.shortening import number_text
 from labkit.engine.data.values import plain
 from labkit.engine.trace.descriptions import brief, with_short_decimals
-from labkit.view.director import Focus, Gauge, log_records, say, short, story
+from labkit.view.director import Focus, Gauge, log_records, say, short, story, transcript
 from labkit.view.director.default_captions import full_label, message_label
 from labkit.view.director.drawing_rows import describe_nodes, elements_data
 from labkit.view.director.your_requests import request_text
@@ -168,3 +168,32 @@ def test_the_player_writes_numbers_as_python_does(tmp_path):
     console.log(JSON.stringify({json.dumps(cases)}.map((pair) => formatNumber(...pair))));
     """
     assert json.loads(run_with_frontend(script, tmp_path)) == [number_text(*pair) for pair in cases]
+
+
+def test_a_short_label_shows_where_it_leaves_fields_out():
+    message = {"$": "CompareAndSet", "key": "x", "expected": 8, "value": 42}
+    assert message_label(message) == "CompareAndSet (x, …, 42)"
+
+
+def test_a_transcript_has_the_time_of_the_arrival_and_a_write_to_the_disk_is_a_change():
+    class Bump(Message):
+        is_shown: bool
+
+    class Counter(Node):
+        def start(self):
+            self.count = 0
+
+        @on(Bump)
+        def bump(self, msg, sender):
+            if msg.is_shown:
+                self.count += 1
+            self.disk["bumps"] = self.disk.get("bumps", 0) + 1
+
+    cluster = Cluster(Counter, size=2, latency=0.25)
+    cluster.run(0)
+    for is_shown in (True, False, False):
+        cluster.send("n2", "n1", Bump(is_shown))
+        cluster.run(1.0)
+    text = transcript(cluster.trace)
+    assert "0.250 s  n1 receives Bump" in text
+    assert "nothing changes" not in text
