@@ -117,7 +117,8 @@ def test_a_vote_is_recognized_by_its_value_and_not_by_its_name() -> None:
 def test_a_raft_under_another_name_is_not_said_to_lack_a_leader() -> None:
     suite = lab_suite("replicated-store")
     program = replaced(suite.solution, ('self.part("raft"', 'self.part("consensus"'))
-    mute_server = program + "\n\nLog.apply = lambda self, index, command: None\n"
+    mute_log = "class MuteLog(Log):\n    def apply(self, index, command):\n        pass\n\n\n"
+    mute_server = mute_log + replaced(program, ('"consensus", Log', '"consensus", MuteLog'))
     violation = suite.run(mute_server, suite.exercise.parts[0].name, 0).violation
     assert violation.hint == 'No server has started a part with the name "raft"'
 

@@ -116,6 +116,8 @@ def test_the_other_pictures_of_own_classes_name_their_protocols():
     assert declared_drawn(replica)["protocol"] == "raft"
     animations = COURSE.unit("paxos").folder / "animations.py"
     assert protocols_of_views(animations.read_text("utf-8")) == [["paxos"]]
+    animations = COURSE.unit("shared-memory").folder / "animations.py"
+    assert ["shared_objects"] in protocols_of_views(animations.read_text("utf-8"))
     acceptor = import_file(COURSE.lab("paxos"), "checks").Acceptor
     assert declared_drawn(acceptor)["protocol"] == "paxos"
 

@@ -67,6 +67,15 @@ def test_a_courses_narrator_with_fields_speaks_only_for_programs_with_its_messag
     assert "has the token" in str(Replay(cluster, protocol="raft").player_data()["story"])
 
 
+def test_a_subclass_of_a_stock_narrator_speaks_only_for_its_protocol(tmp_path, monkeypatch):
+    source = EXAMPLE.replace("(Narrator)", "(GossipNarrator)")
+    source = f"from labkit.protocols.gossip.captions import GossipNarrator\n{source}"
+    use_captions(tmp_path, monkeypatch, source)
+    trace = run_cluster().trace
+    assert "n1 has the token." not in transcript(trace)
+    assert "n1 has the token." in transcript(trace, protocol="gossip")
+
+
 def test_the_narrator_that_needs_more_attributes_takes_precedence():
     text = transcript(run("primary and backup", 1).trace)
     assert "forwards the request to" in text and "executes it:" not in text

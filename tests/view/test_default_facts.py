@@ -173,6 +173,8 @@ def test_the_player_writes_numbers_as_python_does(tmp_path):
 def test_a_short_label_shows_where_it_leaves_fields_out():
     message = {"$": "CompareAndSet", "key": "x", "expected": 8, "value": 42}
     assert message_label(message) == "CompareAndSet (x, …, 42)"
+    request = {"$": "Request", "client": "client1", "number": 2, "command": {"$": "Get"}}
+    assert message_label(request) == "Request (…, 2, …)"
 
 
 def test_a_transcript_has_the_time_of_the_arrival_and_a_write_to_the_disk_is_a_change():

@@ -11,12 +11,18 @@ from labkit import Cluster, LabkitError, Message, Node, on, protocols
 from labkit.authoring import Exercise, Part, StepCheck
 from labkit.authoring.exercise import builder
 from labkit.catalog.plugins import protocol_names
-from labkit.cluster.drawn import declared_drawn
+from labkit.cluster.drawn import declared_drawn, name_protocol
+from labkit.course.notebook import steps
+from labkit.course.notebook.unit_work import UnitProgram
+from labkit.debugger import debug
 from labkit.engine.trace.trace import Trace
+from labkit.explore import explore
+from labkit.grade.results.anonymous import anonymous_run
 from labkit.protocols.raft import RaftElection, RaftLog, RaftPart
 from labkit.view import Replay
 from labkit.view.director import narrators, say, story, transcript
 from labkit.view.director.protocols import protocols_of
+from tests.harness.suites import COURSE
 from tests.view import story_runs
 
 ELECTION = {"state": "follower", "current_term": 0}, {"state": "candidate", "current_term": 1}
@@ -230,6 +236,58 @@ def test_a_lab_or_a_task_adds_its_protocol_to_those_of_the_classes(part):
     assert protocols_of(trace) == ["gossip", "raft"]
     assert RAFT_SENTENCE in transcript(trace)
     assert RAFT_SENTENCE not in transcript(PART.run(build, 1).trace)
+
+
+class Failing(RaftElection):
+    drawn = {"protocol": []}
+
+    def start(self):
+        super().start()
+        self.after(0.3, lambda: 1 / 0)
+
+
+def failure_of_lab():
+    exercise = Exercise("Lab", ("Server",), (PART,), protocol="raft")
+    result = exercise.evaluate(builder(lambda name: Failing, "Server"), [0], is_interactive=True)
+    return result.parts[0].counterexample
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_debugger_and_the_anonymous_overview_keep_a_labs_protocol():
+    failure = failure_of_lab()
+    assert protocols_of(debug(failure).rerun.trace) == ["raft"]
+
+    failure.picture["drawn"]["n1"]["protocol"] = ["raft", "a_students_name"]
+    run = anonymous_run(failure, COURSE, COURSE.lab("raft-election"), [])
+    assert run.document["drawn"]["n1"]["protocol"] == ["raft"]
+
+
+def test_a_fork_keeps_a_protocol_that_its_classes_do_not_name():
+    cluster = elect(Unnamed)
+    name_protocol(cluster.trace, "raft")
+    assert protocols_of(cluster.fork(at=0.2).trace) == ["gossip", "raft"]
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("outcome", ["passes", "fails", "is refuted"])
+def test_the_run_that_a_tasks_function_shows_gets_the_tasks_protocol(outcome):
+    traces = []
+
+    def judged(find):
+        if outcome == "is refuted":
+            counterexample = explore(Failing, runs=1, progress=False).counterexample
+            traces.append(counterexample.trace)
+            raise AssertionError(counterexample)
+        traces.append(elect(Unnamed).trace)
+        if outcome == "fails":
+            raise AssertionError(("It is wrong.", traces[0]))
+        return "It is right.", traces[0]
+
+    check = StepCheck("task", ("Server",), judged, protocol="raft")
+    verdict = steps._call(check, judged, UnitProgram([]))
+    assert "raft" in protocols_of(traces[0])
+    if verdict.counterexample:
+        assert verdict.counterexample.picture["drawn"]["n1"]["protocol"] == ["raft"]
 
 
 def test_only_a_write_in_a_named_protocol_is_an_assignment():

@@ -108,6 +108,7 @@ def fair(run: Execution) -> Replay:
         messages=_tag,
         says={"Value": caption_attempt, "phase": caption_release},
         outcome=(f"{starving_process} is still waiting.", "This schedule can repeat forever."),
+        protocol="shared_objects",
     )
 
 

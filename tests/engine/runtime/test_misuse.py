@@ -472,19 +472,12 @@ def test_a_send_that_answers_a_call_is_explained(wrap, seconds, waits):
     assert "add a method" not in text
 
 
-def test_a_timeout_points_out_an_answer_that_went_to_the_inbox():
-    class HasNoHandlers(Node):
-        async def start(self):
-            await self.call("n2", Ask(n=1), timeout=0.3)
-
-    with pytest.raises(NodeError, match=r"It sent Answer, which is no reply\. Only a message"):
-        pair(HasNoHandlers, AnswersBySending).run(1.0)
-
-
-def test_a_call_that_was_answered_is_not_blamed_for_a_missing_handler():
+@pytest.mark.parametrize("delay", [0.0, 0.4], ids=["in time", "late"])
+def test_a_call_that_was_answered_is_not_blamed_for_a_missing_handler(delay):
     class Repeater(Node):
         @on(Ask)
-        def ask(self, msg, sender):
+        async def ask(self, msg, sender):
+            await self.sleep(delay)
             self.after(0.2, self.send, sender, Answer(n=2))
             return Answer(n=1)
 
