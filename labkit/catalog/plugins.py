@@ -9,7 +9,7 @@ from __future__ import annotations
 import importlib
 import sys
 from collections.abc import Collection
-from functools import cache, lru_cache
+from functools import lru_cache
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -18,6 +18,35 @@ from labkit.catalog.course import CourseError
 from labkit.catalog.importer import find_course, import_file
 
 PROTOCOLS = Path(__file__).parents[1] / "protocols"
+# The packages of `labkit.protocols` that have captions. They are listed here because the grader's
+# sandbox loads a lab's checks, but cannot see those files.
+PROTOCOL_NAMES = (
+    "abd",
+    "bully",
+    "causal_delivery",
+    "chain_replication",
+    "chandy_lamport",
+    "crdt",
+    "failure_detector",
+    "gfs",
+    "gossip",
+    "lease_lock",
+    "load_balancing",
+    "multi_paxos",
+    "mutual_exclusion",
+    "ntp",
+    "paxos",
+    "primary_backup",
+    "raft",
+    "ring_election",
+    "rpc",
+    "sharded_store",
+    "shards",
+    "shared_objects",
+    "tendermint",
+    "two_phase_commit",
+    "vector_clocks",
+)
 
 
 class CaptionWarning(UserWarning):
@@ -40,15 +69,9 @@ def debug_function() -> Any:
     return importlib.import_module("labkit.debugger").debug
 
 
-@cache
-def protocol_names() -> tuple[str, ...]:
-    """Return the names that `protocol` accepts: those of the packages that have captions."""
-    return tuple(sorted(file.parent.name for file in PROTOCOLS.glob("*/captions.py")))
-
-
 def protocol_captions(protocols: Collection[str]) -> list[ModuleType]:
     """Import the module `captions` of each of these protocols, and skip an unknown name."""
-    names = [name for name in protocol_names() if name in protocols]
+    names = [name for name in PROTOCOL_NAMES if name in protocols]
     return [importlib.import_module(f"labkit.protocols.{name}.captions") for name in names]
 
 

@@ -9,6 +9,7 @@ Each protocol is a package with the same file names:
 - `captions.py`: what the animation says about such nodes, where the default captions are not
   enough. A run gets them if it names the package, as in `drawn = {"protocol": "raft"}`. The
   reference nodes do that, and a learner's own version of the protocol can do it too.
+  `PROTOCOL_NAMES` in `labkit.catalog.plugins` lists these packages.
 
 The protocols are public, so a lab refuses a program that imports them. The wheel in a handout's zip
 has a protocol's `nodes` only if the course uses them. So no protocol may import another's nodes,

@@ -237,7 +237,8 @@ def test_a_banks_undecided_transaction_is_dashed(page: Page, tmp_path):
     cluster.run(until=lambda cluster: cluster.nodes["oslo"].in_doubt)
     cluster.crash("coordinator")
     cluster.run(0.01)
-    page.goto(Replay(cluster.trace, at=cluster.now).save(tmp_path / "banks.html").as_uri())
+    replay = Replay(cluster.trace, at=cluster.now, protocol="two_phase_commit")
+    page.goto(replay.save(tmp_path / "banks.html").as_uri())
     expect(page.locator("[data-node=oslo] .lk-records .lk-block-open")).to_have_text("1.1?")
 
 

@@ -184,7 +184,9 @@ function canScrollTo(line, { box, scrolls, scrollsAcross }) {
 /** @param {Text} text */
 function isCut({ element, content }) {
   const isSign = content === "…" || content.startsWith("… ");
-  return content.includes("…") && !isSign && !element.closest(`${CONTROLS}, ${ABBREVIATED}`);
+  // In a label such as "Put (tea, …, 4)", the dots stand for whole fields, and no word is cut.
+  const words = element.closest(".lk-label") ? content.replace(/(\(|, )…(?=[,)])/g, "$1") : content;
+  return words.includes("…") && !isSign && !element.closest(`${CONTROLS}, ${ABBREVIATED}`);
 }
 
 /** Return the element that hides a part of a text for good, if there is one. */

@@ -27,18 +27,18 @@ def test_every_message_of_a_saga_keeps_one_name_and_the_caption_follows(lab):
     lab.wait_idle(page)
     view = page.locator(".labkit-live .labkit-view")
     view.evaluate(WATCH)
-    view.get_by_role("button", name="Order a large order").click()
+    view.get_by_role("button", name="Order (a large order, 500)").click()
     expect(view.locator(".lk-reply")).to_have_attribute("data-state", "answered", timeout=60_000)
 
     assert page.evaluate("[...seen.labels.values()]") == [
-        "Order a large order, 500",
+        "Order (a large order, 500)",
         "Do (a large order, 500)",
-        "Result (ok)",
+        "Result (ok=True)",
         "Do (a large order, 500)",
-        "Result (not ok)",
+        "Result (ok=False)",
         "Undo (a large order)",
-        "Result (ok)",
-        "Result (not ok)",
+        "Result (ok=True)",
+        "Result (ok=False)",
     ]
     captions = page.evaluate("[...seen.captions]")
     # The orchestrator does not change in this step, so the director has no caption for it.

@@ -7,7 +7,7 @@ import pytest
 from labkit.authoring import Attempt, Part, labs
 from labkit.authoring.exercise import builder
 from labkit.catalog import cells, import_file
-from labkit.catalog.plugins import protocol_names
+from labkit.catalog.plugins import PROTOCOL_NAMES
 from labkit.cluster.drawn import as_names, declared_drawn
 from labkit.course.notebook.challenges import locate_challenge
 from labkit.course.notebook.steps import find_step
@@ -124,4 +124,4 @@ def test_the_other_pictures_of_own_classes_name_their_protocols():
 
 def test_the_guide_lists_every_protocol():
     guide = (COURSE.root / "docs" / "captions.md").read_text(encoding="utf-8")
-    assert [name for name in protocol_names() if f"`{name}`" not in guide] == []
+    assert [name for name in PROTOCOL_NAMES if f"`{name}`" not in guide] == []

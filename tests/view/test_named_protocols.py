@@ -3,6 +3,7 @@
 import importlib
 import json
 import pkgutil
+from pathlib import Path
 
 import msgspec
 import pytest
@@ -10,7 +11,7 @@ import pytest
 from labkit import Cluster, LabkitError, Message, Node, on, protocols
 from labkit.authoring import Exercise, Part, StepCheck
 from labkit.authoring.exercise import builder
-from labkit.catalog.plugins import protocol_names
+from labkit.catalog.plugins import PROTOCOL_NAMES
 from labkit.cluster.drawn import declared_drawn, name_protocol
 from labkit.course.notebook import steps
 from labkit.course.notebook.unit_work import UnitProgram
@@ -133,7 +134,7 @@ def test_every_node_class_of_a_protocol_with_captions_names_it():
         package = module.__name__.split(".")[2]
         for value in vars(module).values():
             is_node = isinstance(value, type) and issubclass(value, Node)
-            if is_node and value.__module__ == module.__name__ and package in protocol_names():
+            if is_node and value.__module__ == module.__name__ and package in PROTOCOL_NAMES:
                 named[f"{package}.{value.__name__}"] = package in str(declared_drawn(value))
     unnamed = {name for name, is_named in named.items() if not is_named}
     # `Fifo` is only a channel. Shared-memory programs run beside a node that names the protocol.
@@ -147,6 +148,11 @@ def test_every_node_class_of_a_protocol_with_captions_names_it():
 def test_a_stock_run_has_its_protocols_captions(name):
     trace = story_runs.run(name, 1).trace
     assert transcript(trace) != transcript(trace, protocol=[])
+
+
+def test_the_names_are_those_of_the_packages_with_captions():
+    files = Path(protocols.__file__).parent.glob("*/captions.py")
+    assert sorted(file.parent.name for file in files) == list(PROTOCOL_NAMES)
 
 
 def test_no_stock_narrator_matches_messages():

@@ -7,7 +7,7 @@ algorithm both have a `leader` and an `Election`. So a class, a view, a lab or a
 from collections.abc import Iterable
 from typing import Any
 
-from labkit.catalog.plugins import protocol_names
+from labkit.catalog.plugins import PROTOCOL_NAMES
 from labkit.cluster.drawn import EXPECTED_VALUES, as_names, is_valid
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
@@ -33,9 +33,9 @@ def protocols_of(trace: Trace) -> list[str]:
 def unknown_protocol(names: Iterable[str]) -> str:
     """Say which of these names is the first unknown one, and list the known ones; or return ""."""
     for name in names:
-        if name not in protocol_names():
+        if name not in PROTOCOL_NAMES:
             return (
                 f"labkit has no captions for a protocol {short(name)!r}. Leave `protocol` out for "
-                f"the default captions, or choose from {', '.join(protocol_names())}."
+                f"the default captions, or choose from {', '.join(PROTOCOL_NAMES)}."
             )
     return ""
