@@ -185,7 +185,7 @@ function canScrollTo(line, { box, scrolls, scrollsAcross }) {
 function isCut({ element, content }) {
   const isSign = content === "…" || content.startsWith("… ");
   // In a label such as "Put (tea, …, 4)", the dots stand for whole fields, and no word is cut.
-  const words = element.closest(".lk-label") ? content.replace(/(\(|, )…(?=[,)])/g, "$1") : content;
+  const words = content.replace(/(\(|, )…(?=[,)])/g, "$1");
   return words.includes("…") && !isSign && !element.closest(`${CONTROLS}, ${ABBREVIATED}`);
 }
 

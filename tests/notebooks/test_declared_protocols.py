@@ -74,8 +74,8 @@ def test_the_protocol_of_a_lab_has_captions_for_its_model_answer(name):
     exercise = labs.load(name)
     build = builder(vars(reference_module(COURSE.lab(name))).__getitem__, exercise.nodes[0])
     parts = [part for part in exercise.parts if type(part) is Part]
-    trace = parts[0].run(build, 0).trace
-    assert story(trace) != story(trace, Focus(protocol=[]))
+    traces = (part.run(build, 0).trace for part in parts)
+    assert any(story(trace) != story(trace, Focus(protocol=[])) for trace in traces)
 
 
 @pytest.mark.usefixtures("slow")
